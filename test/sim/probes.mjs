@@ -192,6 +192,24 @@ export const PLACES = [
     at: 'if (refusals > this.#refusals) {',
   },
   {
+    name: 'burst split into batches',
+    file: 'store/replica/writes/proposals.ts',
+    at: 'this.#queuedBytes -= taken;',
+    when: 'cost >= this.#costMax && this.#queue.length > 0',
+  },
+  {
+    name: 'round of several entries',
+    file: 'store/replica/writes/write-path.ts',
+    at: 'writes += next.writes;',
+    when: 'entries === 2',
+  },
+  {
+    name: 'role changes with a split round uncommitted',
+    file: 'store/replica/pacing.ts',
+    at: 'forgetContinuations(): void {',
+    when: '(this.#continuations.peek() ?? 0) > this.#context.core.commitIndex',
+  },
+  {
     name: 'repeated write not logged',
     file: 'store/replica/writes/sequencer.ts',
     at: 'if (end.firstSeq + end.count - 1 <= last) return TAKEN;',

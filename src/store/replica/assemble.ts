@@ -205,6 +205,8 @@ function makeReadWritePath(
   const writes = new WritePath({
     ...context,
     pacing,
+    batchCostMax: options.limits.batchCostMax,
+    fullEntryCost: options.limits.fullEntryCost,
     origin,
     incarnation: opened.incarnation,
     maker,

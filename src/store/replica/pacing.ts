@@ -7,6 +7,7 @@
 // - The disk is the limit during the previous entry's sync, and for a short pause after it, because
 //   cloud volumes limit their writes per second.
 
+import { assert } from '../../base/assert.js';
 import { RingBuffer } from '../../base/ring-buffer.js';
 import type { Timer } from '../../platform/clock.js';
 import { ENTRY_OVERHEAD_BYTES } from '../storage/log-tail.js';
@@ -75,7 +76,9 @@ export class Pacing {
     while ((this.#continuations.peek() ?? Infinity) <= core.commitIndex + 1) {
       this.#continuations.shift();
     }
-    const inFlight = core.lastIndex - core.commitIndex - this.#continuations.length;
+    const uncommitted = core.lastIndex - core.commitIndex;
+    const inFlight = uncommitted - this.#continuations.length;
+    assert(inFlight >= Math.min(1, uncommitted), 'continuations follow an uncommitted entry');
     if (inFlight === 0) return true;
     if (waitingBytes >= FULL_BATCH_BYTES && inFlight < FULL_BATCHES_MAX) return true;
     if (waitingBytes === 0 || core.durableIndex < core.lastIndex) return false;
@@ -108,6 +111,8 @@ export class Pacing {
   /** The last entry shares the sync and the messages of its predecessor, so both count as one. */
   noteContinuation(): void {
     const { lastIndex } = this.#context.core;
+    const previous = this.#continuations.at(this.#continuations.length - 1) ?? 0;
+    assert(lastIndex > previous, 'continuations do not outlive their term');
     this.#continuations.push(lastIndex);
     if (this.#urgentIndex >= lastIndex - 1) this.#urgentIndex++;
   }

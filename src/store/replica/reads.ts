@@ -5,6 +5,7 @@
 // Usually that index is already applied when the request is sent. Reads may therefore run
 // speculatively, and their results are used if the answer confirms them.
 
+import { assert } from '../../base/assert.js';
 import { nextBackoffMs } from '../../base/backoff.js';
 import { RingBuffer } from '../../base/ring-buffer.js';
 import type { ErrorReply } from '../resp/reply.js';
@@ -45,7 +46,7 @@ export class Reads {
   /** The requests in flight that clients wait for. */
   #clientRequests = 0;
   readonly #batchesToRetry: ReadBatch[] = [];
-  /** Answered, and waiting for the machine to reach the index; by ascending index. */
+  /** Answered, and waiting for the machine to reach the index; in the order of the answers. */
   readonly #confirmed = new RingBuffer<ReadBatch>();
 
   /** `ask` starts a ReadIndex request; the answer comes through answered(). */
@@ -180,6 +181,7 @@ export class Reads {
   }
 
   #send(batch: ReadBatch, now: number): void {
+    assert(!this.#inFlightById.has(batch.id), 'a batch of reads has one request in flight');
     batch.id = this.#nextId++;
     batch.askedAt = now;
     batch.earlyIndex = -1;
@@ -189,8 +191,10 @@ export class Reads {
   }
 
   #endRequest(batch: ReadBatch): void {
-    this.#inFlightById.delete(batch.id);
+    const wasInFlight = this.#inFlightById.delete(batch.id);
+    assert(wasInFlight, 'a read request is answered or retried once');
     if (!batch.reads[0]!.isBackground) this.#clientRequests--;
+    assert(this.#clientRequests <= this.#inFlightById.size, 'only requests in flight delay reads');
   }
 }
 

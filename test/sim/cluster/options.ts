@@ -2,7 +2,10 @@
 // large the group is, how small its limits are), then the run.
 
 import type { Rng } from '../../../src/base/rng.js';
-import type { ReplicationLimits } from '../../../src/store/replica/boot/start-core.js';
+import {
+  REPLICATION_LIMITS,
+  type ReplicationLimits,
+} from '../../../src/store/replica/boot/start-core.js';
 import type { DiskOptions } from './disk.js';
 import type { NetOptions } from './net.js';
 import type { ZoneLayout } from './zone-layouts.js';
@@ -180,6 +183,7 @@ export function drawSwarm(rng: Rng): Omit<Options, 'durationMs'> {
     segmentBytes: pick(rng, 500, 5000, 50_000, 1_000_000),
     historyBytes: pick(rng, 0, 5000, 10_000_000),
     limits: {
+      ...REPLICATION_LIMITS,
       appendBytesMax: pick(rng, 1, 300, 5000, 2 ** 20),
       inflightMessagesMax: pick(rng, 1, 2, 8, 64),
       uncommittedBytesMax: pick(rng, 1, 2000, 2 ** 30),

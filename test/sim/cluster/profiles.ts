@@ -589,6 +589,15 @@ const PROFILES = {
     electionChoicesMs: [120, 120, 500, 3000],
     disk: { ...options.disk, syncMax: 3000, otherMax: 200 },
   }),
+  /** Pipelines of scripts, and pops, are split into several batches and entries amid failovers. */
+  bursts: (options, rng) => ({
+    nodes: 3,
+    limits: { ...options.limits, batchCostMax: pick(rng, 1, 3), fullEntryCost: pick(rng, 1, 1, 4) },
+    // No power cuts: a blocked client would not notice that its node is gone.
+    faults: ['isolateLeader', 'pauseLeader', 'kill', 'transfer', 'heal'],
+    faultEveryMs: 2 * options.electionMs,
+    workload: { ...options.workload, scripts: true, burstMax: 30, feature: 'blocking' },
+  }),
 } satisfies Record<string, ProfileOverrides>;
 
 export type ProfileName = keyof typeof PROFILES;

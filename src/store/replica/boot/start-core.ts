@@ -14,6 +14,8 @@ import { UNAPPLIED_BYTES_MAX } from '../../storage/log-tail.js';
 import { PIECE_BYTES } from '../../storage/log-writer.js';
 import { RING_BYTES } from '../../storage/ring/commit-ring.js';
 import type { EntryMaker } from '../writes/entry-maker.js';
+import { BATCH_COST_MAX } from '../writes/proposals.js';
+import { FULL_ENTRY_COST } from '../writes/sequencer.js';
 import type { OpenedMember } from './open-member.js';
 import type { ValueMemory } from './open-value-file.js';
 import type { SettledMembers } from './settle-members.js';
@@ -30,6 +32,9 @@ export interface ReplicationLimits {
   /** Bytes of the log that are written and synced at a time. */
   readonly logPieceBytes: number;
   readonly ringBytes: number;
+  /** The costs (PendingWrite.cost) at which a batch and an entry are closed. */
+  readonly batchCostMax: number;
+  readonly fullEntryCost: number;
   readonly valueMemory?: ValueMemory;
 }
 
@@ -42,6 +47,8 @@ export const REPLICATION_LIMITS: ReplicationLimits = {
   snapshotChunkBytes: 2 ** 21,
   logPieceBytes: PIECE_BYTES,
   ringBytes: RING_BYTES,
+  batchCostMax: BATCH_COST_MAX,
+  fullEntryCost: FULL_ENTRY_COST,
 };
 
 export const TICKS_PER_HEARTBEAT = 10;

@@ -4,7 +4,7 @@
 import { assert } from '../../../base/assert.js';
 import { allMembers } from '../../raft/membership.js';
 import { withVouchers } from '../../raft/roster.js';
-import type { Membership, PeerStatus, Roster } from '../../raft/types.js';
+import type { Membership, PeerStatus, Roster, RosterMember } from '../../raft/types.js';
 import type { Config } from '../../settings/load.js';
 import type { Capacities } from '../capacity.js';
 import { STEADY_MS } from '../health/standing-times.js';
@@ -227,6 +227,13 @@ function assertAutomaticChange(
   const wasMember = (id: string): boolean => allMembers(current).includes(id);
   assert(allMembers(current).every(stays), 'only an operator removes a member');
   assert(voters.every(wasMember), 'a new member starts as a learner');
+  const promoted = voters.filter((id) => !current.voters.includes(id));
+  const demoted = current.voters.filter((id) => !voters.includes(id));
+  assert(promoted.length <= 1 && demoted.length <= 1, 'voters are replaced one at a time');
+  const hasNewDirectory = ({ id, uuid }: RosterMember): boolean =>
+    !current.roster.members.some((row) => row.id === id && row.uuid === uuid);
+  const renewed = roster.members.filter(hasNewDirectory);
+  assert(!renewed.some(({ id }) => voters.includes(id)), 'a new directory starts as a learner');
   assert(roster.level >= current.roster.level, 'the feature level never decreases');
   assert(roster.clusterId === current.roster.clusterId, 'the cluster id never changes');
 }

@@ -65,6 +65,7 @@ export class DurableStream {
       this.#jobs.at(this.#startedJobs - this.#endedJobs) === job,
       'disk writes start in order',
     );
+    assert(!this.#saving, 'no disk write overtakes a hard state');
     this.#startedJobs++;
     if (job.hardState === null) {
       this.#append(job);

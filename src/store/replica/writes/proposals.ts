@@ -51,7 +51,7 @@ type WriteFilter = (write: PendingWrite, arrivedAt: number, isSent: boolean) => 
 /** Soft limit on the size of a batch. */
 const BATCH_BYTES_MAX = 4 * 2 ** 20;
 /** An entry is applied without a pause, and the leader cannot divide a batch. */
-const BATCH_COST_MAX = 128;
+export const BATCH_COST_MAX = 128;
 
 export class Proposals implements ResultSink {
   /** Called before the first write is applied: reads that were sent ahead of it run then. */
@@ -64,6 +64,11 @@ export class Proposals implements ResultSink {
   readonly #batches = new RingBuffer<ProposalBatch>();
   #batchedBytes = 0;
   #nextSeq = 1;
+  readonly #costMax: number;
+
+  constructor(costMax = BATCH_COST_MAX) {
+    this.#costMax = costMax;
+  }
 
   get queued(): number {
     return this.#queue.length;
@@ -107,7 +112,7 @@ export class Proposals implements ResultSink {
     const writes: PendingWrite[] = [];
     let taken = 0;
     let cost = 0;
-    while (this.#queue.length > 0 && taken < BATCH_BYTES_MAX && cost < BATCH_COST_MAX) {
+    while (this.#queue.length > 0 && taken < BATCH_BYTES_MAX && cost < this.#costMax) {
       if (this.#queue.peek()!.isCancelled === true) {
         this.#failFirstQueued(CANCELLED);
         continue;
@@ -120,10 +125,13 @@ export class Proposals implements ResultSink {
     }
     if (writes.length === 0) return null;
     this.#queuedBytes -= taken;
+    assert(this.#queue.length > 0 || this.#queuedBytes === 0, 'an empty queue holds no bytes');
     const firstSeq = this.#nextSeq;
     assert(this.#queue.length === this.#arrivedAt.length, 'each queued write has an arrival time');
     this.#nextSeq += writes.length;
     const { runs, chunks, bytes } = gatherPayload(writes, firstSeq);
+    const lastRun = runs[runs.length - 1]!;
+    assert(lastRun.firstSeq + lastRun.count === this.#nextSeq, 'a batch numbers each write once');
     this.#batchedBytes += bytes;
     const batch: ProposalBatch = {
       firstSeq,

@@ -29,7 +29,7 @@ export const ENTRY_BYTES_MAX = 8 * 2 ** 20;
 /** Maximum number of runs per entry, which keeps the header small. */
 const ENTRY_RUNS_MAX = 512;
 /** No further batch joins an entry of this cost, because an entry is applied without a pause. */
-const FULL_ENTRY_COST = 32;
+export const FULL_ENTRY_COST = 32;
 
 const TAKEN: OfferResult = { taken: true };
 
@@ -42,6 +42,11 @@ export class Sequencer {
   /** Highest logged or waiting sequence number, by node and incarnation. */
   readonly #lastSeq = new Map<string, number>();
   #appliedSeq: (node: string, incarnation: number) => number = () => 0;
+  readonly #fullCost: number;
+
+  constructor(fullCost = FULL_ENTRY_COST) {
+    this.#fullCost = fullCost;
+  }
 
   /**
    * Call on becoming the leader. `appliedSeq` queries the state machine; `tail` is the unapplied
@@ -107,7 +112,7 @@ export class Sequencer {
       writes += count;
       cost += waiting.cost ?? count;
       used++;
-      if (cost >= FULL_ENTRY_COST) break;
+      if (cost >= this.#fullCost) break;
     }
     this.#peekedCount = used;
     return { runs, chunks, bytes, writes };

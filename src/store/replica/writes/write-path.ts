@@ -4,6 +4,7 @@
 //
 // A forwarded batch expires when its writes time out, so a delayed copy cannot replace newer data.
 
+import { assert } from '../../../base/assert.js';
 import { FLOOR_LEVEL } from '../../../base/feature-levels.js';
 import type { LoggedRecord, MemoryLimits } from '../../../base/log-entry.js';
 import type { Machine } from '../../machine/machine.js';
@@ -41,6 +42,8 @@ export interface WritePathParts
   readonly time: ClusterTime;
   readonly clocks: VoterClocks;
   readonly pacing: Pacing;
+  readonly batchCostMax: number;
+  readonly fullEntryCost: number;
 }
 
 /** Unapplied batches are sent again after this time, ms. They may have been lost. */
@@ -49,7 +52,7 @@ const RESEND_MS = 1000;
 const REPLICATED_BYTES_PER_MS = 16 * 1024;
 
 export class WritePath {
-  readonly proposals = new Proposals();
+  readonly proposals: Proposals;
   readonly timer: CommitTimer;
   readonly absence: Absence;
   /** The out-of-memory flag for new entries. */
@@ -62,7 +65,7 @@ export class WritePath {
   readonly #core: RaftCore<LoggedRecord>;
   readonly #machine: Machine;
   readonly #pacing: Pacing;
-  readonly #sequencer = new Sequencer();
+  readonly #sequencer: Sequencer;
   readonly #expiryTicker: ExpiryTicker;
   readonly #forwarded: ForwardedWrites;
   #activeExpiry = true;
@@ -86,6 +89,8 @@ export class WritePath {
     this.#parts = parts;
     this.#core = parts.core;
     this.#machine = parts.machine;
+    this.proposals = new Proposals(parts.batchCostMax);
+    this.#sequencer = new Sequencer(parts.fullEntryCost);
     this.timer = new CommitTimer(parts.clock);
     this.absence = new Absence({
       ...parts,
@@ -108,6 +113,10 @@ export class WritePath {
 
   /** Call before `forward`. Resends the writes that are due. `now`: monotonic ms. */
   beginTurn(now: number, writeTimeoutMs: number): void {
+    assert(
+      this.#sequencer.empty || this.#core.role === 'leader' || this.#core.hasRoleChange,
+      'a deposed leader keeps no writes for a later term',
+    );
     this.#turnAt = now;
     this.#writeTimeoutMs = writeTimeoutMs;
     this.absence.turn(now, writeTimeoutMs);
@@ -185,6 +194,7 @@ export class WritePath {
       ),
     );
     if (entry === null) return false;
+    assert(entry.body.record.payload.length === bytes, 'an entry has the bytes that were counted');
     this.#sequencer.drop();
     for (const { node } of runs) {
       if (node !== this.#parts.origin) this.#core.noteWritesOf(nodeIdOf(node), entry.index);

@@ -55,7 +55,7 @@ test('a sole voter with many writes per entry waits while each turn adds more', 
       membership: { voters: ['a'], roster: { level: FLOOR_LEVEL } },
       propose: (_kind: string, bytes: number) => ({
         index: entryBytes.push(bytes),
-        body: { bytes: Buffer.alloc(0) },
+        body: { bytes: Buffer.alloc(0), record: { payload: Buffer.alloc(bytes) } },
       }),
     },
     machine: { appliedIndex: 0 },
@@ -87,7 +87,12 @@ test('a leader does not append writes that were still waiting when an earlier te
     lastIndex: 0,
     membership: { voters: ['a', 'b', 'c'], roster: { level: FLOOR_LEVEL } },
     propose: (_kind: string, bytes: number) =>
-      isTransferring ? null : { index: entryBytes.push(bytes), body: { bytes: Buffer.alloc(0) } },
+      isTransferring
+        ? null
+        : {
+            index: entryBytes.push(bytes),
+            body: { bytes: Buffer.alloc(0), record: { payload: Buffer.alloc(bytes) } },
+          },
   };
   const writes = createWritePath({
     core,
