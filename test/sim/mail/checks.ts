@@ -12,7 +12,7 @@ import type { MailWorld } from './world.js';
 /** While the store does not answer a node, its limits and its suppression list fail open. */
 const WITHOUT_STORE = ['outage', 'partition', 'freeze'] as const;
 /** A node may take this long to notice that the store is back, or that a list has changed. */
-const NOTICE_MS = 5_000;
+export const NOTICE_MS = 5_000;
 
 const UNREPORTED = /undeliverable bounce|bounce has failed/;
 

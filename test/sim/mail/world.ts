@@ -7,7 +7,7 @@ import { EPOCH, SimLoop } from '../runtime/loop.js';
 import { SimStore } from '../runtime/store.js';
 import type { CallFault, LinkState, StoreLink } from '../runtime/store-link.js';
 import { Chance } from './chance.js';
-import { checkRun, leftoverKeys } from './checks.js';
+import { checkRun, leftoverKeys, NOTICE_MS } from './checks.js';
 import { Internet } from './internet.js';
 import { type Disturbance, Ledger } from './ledger.js';
 import { MailMachine } from './machine.js';
@@ -289,6 +289,12 @@ export class MailWorld {
     // After an outage, a node counts as failed until its next heartbeat.
     const kinds = ['outage', 'partition', 'freeze', 'flush'] as const;
     if (this.ledger.wasDisturbed(null, kinds, this.loop.now - 4_000)) await this.advance(4_000);
+    // A node probes a full store with one heartbeat and reports the result with the next. Until the
+    // faults end, every probe may be lost.
+    const reportedAt = this.healedAt + NOTICE_MS;
+    if (this.ledger.wasDisturbed(null, ['full store']) && Number.isFinite(reportedAt)) {
+      await this.advance(Math.max(0, reportedAt - this.loop.now));
+    }
     const findings = await this.doctor();
     this.checkedAt = this.loop.now;
     await this.stopNodes();
