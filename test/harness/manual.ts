@@ -52,3 +52,10 @@ export function commandsOf(page: string): readonly string[] {
       : block.trimEnd().split(/(?<!\\)\n/),
   );
 }
+
+/** The commands of a walkthrough's step. A here-document or continued line stays with its command. */
+export function commandsOfStep(page: string, step: number): string[] {
+  return blocksOf(page)
+    .filter(({ section, language }) => section.startsWith(`${step}. `) && language === 'sh')
+    .flatMap(({ code }) => code.match(/.*<<EOF\n[\s\S]*?\nEOF|(?:.*\\\n)*.+/g)!);
+}

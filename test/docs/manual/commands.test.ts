@@ -37,6 +37,7 @@ const PAGES_TESTED_ELSEWHERE: Readonly<Record<string, string>> = {
     'test/docs/manual/backup.test.ts and restore-runbooks.ts, and test/e2e/backup.test.ts',
   'docs/mail/shared-lists.md': 'test/docs/manual/shared-lists.test.ts and production.test.ts',
   'docs/mail/transactional.md': 'test/docs/manual/transactional.test.ts',
+  'docs/mail/customers.md': 'test/docs/manual/transactional.test.ts',
   'docs/mail/rate-limits.md': 'needs used limits: test/integration/cli/limits.test.ts',
   'docs/deploy/regions.md': 'test/docs/manual/regions.test.ts',
   'docs/reference/commands.md': 'has commands of clients, and test/compat sends them',

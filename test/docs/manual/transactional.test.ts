@@ -1,11 +1,12 @@
-// Follows the walkthrough for transactional mail on empty hosts. The workstation also plays the
-// Internet: DNS, and a gateway that bounces late.
+// Follows the walkthrough for transactional mail on empty hosts, and then the one for several
+// customers. The workstation also plays the Internet: DNS, and a gateway that bounces late.
 
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
-import { blocksOf, blockWith } from '../../harness/manual.js';
+import { blockWith, commandsOfStep } from '../../harness/manual.js';
 import { hasPrograms } from '../../harness/programs.js';
+import { followCustomersPage } from './customers-page.js';
 import { CAN_RUN_SITE, MAIL_HOST, ProductionSite } from './production-site.js';
 
 const PAGE = 'docs/mail/transactional.md';
@@ -16,12 +17,7 @@ mx.example.net. A 10.0.0.100
 `;
 const SITE_FILES = 'node_modules/helios-atlas/site';
 
-/** A here-document and a continued line belong to their command. */
-function commandsIn(step: number): string[] {
-  return blocksOf(PAGE)
-    .filter(({ section, language }) => section.startsWith(`${step}. `) && language === 'sh')
-    .flatMap(({ code }) => code.match(/.*<<EOF\n[\s\S]*?\nEOF|(?:.*\\\n)*.+/g)!);
-}
+const commandsIn = (step: number): string[] => commandsOfStep(PAGE, step);
 
 async function startInternet(site: ProductionSite): Promise<void> {
   writeFileSync(join(site.directory, 'zone'), ZONE);
@@ -46,7 +42,7 @@ async function deploy(site: ProductionSite): Promise<void> {
   }
 }
 
-async function followPage(site: ProductionSite): Promise<void> {
+async function followPages(site: ProductionSite): Promise<void> {
   await site.boot();
   await startInternet(site);
   await deploy(site);
@@ -67,15 +63,17 @@ async function followPage(site: ProductionSite): Promise<void> {
   expect(await site.until(failures!, /bounced/)).toBe(blockWith(PAGE, 'bounced late,'));
   await site.until(suppressions!, /nobody@example\.net +bounce/);
   expect(await site.run(`! ${send}`)).toContain('550');
+
+  await followCustomersPage(site);
 }
 
 it.skipIf(!CAN_RUN_SITE || !hasPrograms('dkimverify'))(
-  'leads from empty hosts to signed mail and a handled bounce',
+  'leads from empty hosts to signed mail, a handled bounce and customers with their own pools',
   { timeout: 600_000 },
   async () => {
     const site = new ProductionSite();
     onTestFinished(() => site.close());
-    await followPage(site).catch(async (error: unknown) => {
+    await followPages(site).catch(async (error: unknown) => {
       throw new Error(await site.logs(), { cause: error });
     });
   },

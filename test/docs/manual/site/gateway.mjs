@@ -32,8 +32,9 @@ ${message}
 new SMTPServer({
   disabledCommands: ['AUTH', 'STARTTLS'],
   disableReverseLookup: true,
-  async onData(stream, { envelope: { mailFrom, rcptTo } }, done) {
-    const message = await text(stream);
+  async onData(stream, { envelope: { mailFrom, rcptTo }, hostNameAppearsAs, remoteAddress }, done) {
+    const received = `Received: from ${hostNameAppearsAs} ([${remoteAddress}])\r\n`;
+    const message = received + (await text(stream));
     const [{ address }] = rcptTo;
     done();
     if (!address.startsWith('nobody@')) return writeFileSync(`mailbox/${address}`, message);
