@@ -22,12 +22,17 @@ export function pluralize(count: number, what: string): string {
 const TIME_UNITS = [
   [86_400_000, 'd'],
   [3_600_000, 'h'],
-  [60_000, 'm'],
+  [60_000, 'min'],
   [1_000, 's'],
 ] as const;
 
-/** Formats a duration in one unit, rounded down, such as `3 h`. */
+/** Formats a duration in its two largest units, rounded down, such as `1 h 58 min` or `3 d`. */
 export function formatDuration(ms: number): string {
-  const [unit, name] = TIME_UNITS.find(([length]) => ms >= 2 * length) ?? [1_000, 's'];
-  return `${Math.floor(ms / unit)} ${name}`;
+  const at = TIME_UNITS.findIndex(([length]) => ms >= length);
+  if (at < 0) return '0 s';
+  const [unit, name] = TIME_UNITS[at]!;
+  const text = `${countText(Math.floor(ms / unit))} ${name}`;
+  const next = TIME_UNITS[at + 1];
+  const rest = next ? Math.floor((ms % unit) / next[0]) : 0;
+  return next && rest > 0 ? `${text} ${rest} ${next[1]}` : text;
 }

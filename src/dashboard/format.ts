@@ -1,5 +1,7 @@
 // Formats numbers, sizes and times for display.
 
+import { formatDuration } from '../base/quantities.js';
+
 /** Marks a value as healthy, as a warning or as an error. */
 export type Tone = 'good' | 'odd' | 'bad';
 
@@ -36,17 +38,9 @@ export function latency(us: number): string {
   return us < 1e6 ? `${formatRounded(us / 1000)} ms` : `${formatRounded(us / 1e6)} s`;
 }
 
-const TIME_UNITS: readonly (readonly [seconds: number, name: string])[] = [
-  [86_400, 'd'],
-  [3600, 'h'],
-  [60, 'min'],
-  [1, 's'],
-];
-
-/** Rounds down to the largest unit: 7260 seconds become `2 h`. */
+/** Formats 7260 seconds as `2 h 1 min`. */
 export function duration(seconds: number): string {
-  const [size, name] = TIME_UNITS.find(([size]) => seconds >= size) ?? [1, 's'];
-  return `${Math.floor(seconds / size)} ${name}`;
+  return formatDuration(seconds * 1000);
 }
 
 /** Formats a list as `a, b and c`. */
@@ -67,9 +61,11 @@ export function relativeTime(ms: number): string {
   return seconds > 0 ? `in ${duration(seconds)}` : `${duration(-seconds)} ago`;
 }
 
-/** Formats a Unix time in ms as local time, such as `28 Dec 17:05:09`. */
+/** Formats a Unix time in ms as local time, such as `28 Dec 17:05:09`. Other years are named. */
 export function dateAndTime(ms: number): string {
-  const day = new Date(ms).toLocaleDateString('en-GB', { day: 'numeric', month: 'short' });
+  const date = new Date(ms);
+  const year = date.getFullYear() === new Date().getFullYear() ? undefined : 'numeric';
+  const day = date.toLocaleDateString('en-GB', { day: 'numeric', month: 'short', year });
   return `${day} ${timeOfDay(ms)}`;
 }
 

@@ -23,7 +23,7 @@ const clients: RespClient[] = [];
 const FAULTS: readonly Fault[] = [
   {
     name: 'a clock that is ahead',
-    finds: /^its clock is 60 s ahead$/,
+    finds: /^its clock is 1 min ahead$/,
     isProblem: false,
     cause: (node) => injectFault(node, 'clock 60000'),
     mend: (node) => injectFault(node, 'clock 0'),

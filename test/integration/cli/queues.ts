@@ -67,9 +67,12 @@ export function queueTests(member: () => Daemon): void {
     it('lists messages with the last reply, by state, recipient and age', async () => {
       const { out } = await at(member(), 'queue');
       expect(out).toMatch(
-        new RegExp(`^${ids[0]} {2}deferred after 1 attempt, next in \\d+ m$`, 'm'),
+        new RegExp(
+          `^${ids[0]} {2}deferred after 1 attempt, next in \\d+ (h|min)( \\d+ (min|s))?$`,
+          'm',
+        ),
       );
-      expect(out).toMatch(/^ {4}<sender@example\.org> to a@one\.example, \d+ B, \d+ s old$/m);
+      expect(out).toMatch(/^ {4}<sender@example\.org> to a@one\.example, \d+ B, [\d mins]+ old$/m);
       expect(out).toMatch(/450 4\.2\.1 come back later/);
       expect(out).toMatch(/^3 messages: 3 deferred\.$/m);
       const filtered = await list('--to', 'two.example', '--from', 'sender@example.org');

@@ -21,7 +21,11 @@ it.each([
   [latency(2800), '2.8 ms'],
   [latency(1_500_000), '1.5 s'],
   [duration(0), '0 s'],
-  [duration(7260), '2 h'],
+  [duration(59.9), '59 s'],
+  [duration(119), '1 min 59 s'],
+  [duration(7111), '1 h 58 min'],
+  [duration(7230), '2 h'],
+  [duration(171_921), '1 d 23 h'],
   [list(['a', 'b', 'c']), 'a, b and c'],
 ])('formats a value as %s', (text, expected) => {
   expect(text).toBe(expected);

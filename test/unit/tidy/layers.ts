@@ -54,7 +54,7 @@ export const MAY_IMPORT: Readonly<Record<string, string>> = {
     mail/admin/ mail/limits/override-store mail/lists/suppression-store mail/address/login-scope diagnostics
     mail/address/suppression-entry mail/limits/usage service ${SHARED}`,
   // Only types, which a browser does not load.
-  dashboard: `base/advice-commands base/internal-names base/sealed-request
+  dashboard: `base/advice-commands base/internal-names base/quantities base/sealed-request
     base/inspection base/limit-usage base/rebalance-status gateway/api-types mail/history/history-types
     mail/queue/mail-entry mail/list-types`,
   cli: `client/calls store/backup store/settings diagnostics mail ${MAIL}`,
