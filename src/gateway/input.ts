@@ -1,6 +1,6 @@
 // Reads and validates a route's input from the path, the query and the body.
 
-import type { z } from 'zod';
+import { fieldProblems, PLAIN_MESSAGES } from '../base/field-problems.js';
 import { HttpError, type HttpRequest } from '../platform/http.js';
 import { bodyText } from './body-text.js';
 import type { RouteSpec } from './route.js';
@@ -57,10 +57,10 @@ export function bodyMaxOf(spec: RouteSpec): number {
 
 /** Validates the fields and applies their defaults. Throws an HttpError. */
 export function validInput(spec: RouteSpec, fields: object, text: string, ignored = ''): Input {
-  const parsed = spec.input.safeParse(fields);
+  const parsed = spec.input.safeParse(fields, PLAIN_MESSAGES);
   if (parsed.success) return { input: parsed.data, text, ignored };
   const hint = ignored === '' ? '' : `; unknown fields: ${ignored}`;
-  throw new HttpError(400, parsed.error.issues.map(formatIssue).join('; ') + hint);
+  throw new HttpError(400, fieldProblems(parsed.error) + hint);
 }
 
 function parseObject(text: string): object {
@@ -73,8 +73,4 @@ function parseObject(text: string): object {
   }
   if (typeof value === 'object' && value !== null && !Array.isArray(value)) return value;
   throw new HttpError(400, 'the body is not a JSON object');
-}
-
-function formatIssue({ path, message }: z.core.$ZodIssue): string {
-  return path.length === 0 ? message : `${path.join('.')}: ${message}`;
 }

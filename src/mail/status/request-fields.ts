@@ -2,6 +2,7 @@
 // them, because a filter that is ignored widens the change.
 
 import { z } from 'zod';
+import { fieldProblems, PLAIN_MESSAGES } from '../../base/field-problems.js';
 import { HttpError, type HttpRequest } from '../../platform/http.js';
 
 export const NO_PARAMETERS = z.strictObject({});
@@ -19,9 +20,9 @@ export function parseQuery<T>(schema: z.ZodType<T>, { query }: HttpRequest): T {
 
 /** Throws 400 if a field is unknown or invalid. */
 export function parseFields<T>(schema: z.ZodType<T>, fields: unknown): T {
-  const parsed = schema.safeParse(fields);
+  const parsed = schema.safeParse(fields, PLAIN_MESSAGES);
   if (parsed.success) return parsed.data;
-  throw new HttpError(400, parsed.error.issues.map(formatIssue).join('; '));
+  throw new HttpError(400, fieldProblems(parsed.error, 1));
 }
 
 /** Like parseQuery(), and also refuses a body. */
@@ -43,8 +44,4 @@ export async function readJsonBody(request: HttpRequest): Promise<object> {
     // The parser's message would quote the body, which may contain a private key.
     throw new HttpError(400, 'the body is not a JSON object in UTF-8');
   }
-}
-
-function formatIssue({ path: [name], message }: z.core.$ZodIssue): string {
-  return name === undefined ? message : `${String(name)}: ${message}`;
 }

@@ -109,8 +109,8 @@ describe('a failed request', () => {
     [400, 'PUT', '/api/v1/kv/%zz', {}, 'percent-encoding'],
     [400, 'PUT', '/api/v1/kv/a', '{"value"', 'not JSON'],
     [400, 'PUT', '/api/v1/kv/a', [], 'not a JSON object'],
-    [400, 'PUT', '/api/v1/kv/a', { value: 1 }, 'value: '],
-    [400, 'PUT', '/api/v1/kv/a', { value: 'x', ttl: -1 }, 'ttl: '],
+    [400, 'PUT', '/api/v1/kv/a', { value: 1 }, 'value: expected text'],
+    [400, 'PUT', '/api/v1/kv/a', { value: 'x', ttl: -1 }, 'ttl: expected more than 0'],
     [400, 'PUT', '/api/v1/kv/a', {}, 'expected either value or base64'],
     [413, 'PUT', '/api/v1/kv/a', 'x'.repeat(1024 * 1024 + 1), 'too large'],
   ])('gets %i: %s %s', async (status, method, path, body, text) => {
