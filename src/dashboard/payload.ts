@@ -6,7 +6,13 @@ export class RawPayload {
 
   /** Throws if `text` is not valid JSON. */
   constructor(text: string) {
-    JSON.parse(text);
+    try {
+      JSON.parse(text);
+    } catch (error) {
+      const place = /line \d+ column \d+/.exec(String(error));
+      const example = 'expected JSON, such as {"id": 1} or "text"';
+      throw new Error(`payload: ${example}${place ? `; see ${place[0]}` : ''}`);
+    }
     this.text = text;
   }
 }

@@ -43,9 +43,9 @@ export function addNode(voters: number): Promise<boolean> {
     verb: 'Add node',
     fields: [
       { name: 'id', label: 'Name' },
-      { name: 'address', label: 'Member address, as in 10.0.0.4:7000' },
+      { name: 'address', label: 'Member address', hint: 'Such as 10.0.0.4:7000.' },
     ],
-    run: (values) => api.change('addNode', values),
+    run: ({ id, address }) => api.change('addNode', { id: id?.trim(), address: address?.trim() }),
     done: 'The node was added.',
   });
 }

@@ -140,6 +140,18 @@ export function ConfirmDialog({
   const { title, text, verb, fields = [], isDestructive, run, done } = question;
   const [problem, setProblem] = useState('');
   const [isRunning, setRunning] = useState(false);
+  const [hash] = useState(location.hash);
+  /** A confirmation belongs to the screen that opened it. */
+  const isLeft = (): boolean => onEnd !== undefined && location.hash !== hash;
+  useLayoutEffect(() => {
+    // A running action keeps its dialog, because its result may be shown only once.
+    if (isRunning) return;
+    const closeIfLeft = (): void => {
+      if (isLeft()) onEnd?.(false);
+    };
+    addEventListener('hashchange', closeIfLeft);
+    return () => removeEventListener('hashchange', closeIfLeft);
+  }, [isRunning]);
   const submit = async (event: Event): Promise<void> => {
     event.preventDefault();
     const values = new FormData(event.currentTarget as HTMLFormElement);
@@ -151,7 +163,12 @@ export function ConfirmDialog({
       if (done !== undefined) notify(done);
       reloadAll();
     } catch (error) {
-      setProblem((error as Error).message);
+      const message = withLabels((error as Error).message, fields);
+      setProblem(message);
+      if (isLeft()) {
+        notify(`${title}: ${message}`);
+        onEnd?.(false);
+      }
     }
     setRunning(false);
   };
@@ -180,6 +197,26 @@ export function ConfirmDialog({
       </form>
     </Modal>
   );
+}
+
+/** Replaces the API's field names in `name: problem; name.0: problem` with the form's labels. */
+function withLabels(message: string, fields: readonly Field[]): string {
+  return message.replace(/(^|; )(\w+)(?:\.\d+)?(?=: )/g, (all, before: string, name: string) => {
+    const field = fields.find((each) => each.name === name);
+    return field ? before + field.label : all;
+  });
+}
+
+/** Reads the field `name` as a whole number. An empty field gives undefined, never 0. */
+export function optionalNumber(
+  values: Readonly<Record<string, string>>,
+  name: string,
+): number | undefined {
+  const text = values[name]?.trim();
+  if (!text) return undefined;
+  if (!/^-?\d+$/.test(text)) throw new Error(`${name}: expected a whole number`);
+  if (!Number.isSafeInteger(Number(text))) throw new Error(`${name}: has too many digits`);
+  return Number(text);
 }
 
 function Input({ field }: { field: Field }) {

@@ -2,7 +2,7 @@
 
 import type { ApiJob, ApiJobState, Queue, QueueList } from '../../gateway/api-types.js';
 import type { ActionName } from '../actions.js';
-import { confirmAction } from '../components/dialog.js';
+import { confirmAction, optionalNumber } from '../components/dialog.js';
 import { api, hasStatus } from '../connection.js';
 import {
   changeInBatches,
@@ -143,13 +143,18 @@ export function addJob(queue: string, payload = '', priority = 5): Promise<boole
     verb: 'Add',
     fields: [
       { name: 'payload', label: 'Payload (JSON)', type: 'long', value: payload },
-      { name: 'priority', label: 'Priority (0 to 9)', value: String(priority) },
+      {
+        name: 'priority',
+        label: 'Priority (0 to 9)',
+        value: String(priority),
+        hint: 'Default: 5.',
+      },
     ],
     run: (values) =>
       api.change('addJob', {
         queue,
         payload: new RawPayload(values.payload!),
-        priority: Number(values.priority),
+        priority: optionalNumber(values, 'priority'),
       }),
     done: '1 job added.',
   });
