@@ -34,6 +34,8 @@ export interface ValueText {
   /** True if `text` is escaped like a key. */
   readonly binary: boolean;
   readonly omitted_bytes: number;
+  /** Set on a truncated element. With this parameter, the route pages through the element. */
+  readonly element?: string;
 }
 
 export interface ValuePage extends KeySummary {
@@ -41,6 +43,8 @@ export interface ValuePage extends KeySummary {
   readonly rows: readonly (readonly ValueText[])[];
   /** Selects the next page; null on the last. */
   readonly cursor: string | null;
+  /** Unix time in ms; null if the key does not expire. Shards of 0.11.0 omit it. */
+  readonly expires_at?: number | null;
   readonly may_delete: boolean;
   readonly may_expire: boolean;
 }

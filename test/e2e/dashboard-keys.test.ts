@@ -125,7 +125,7 @@ describe.skipIf(!HAS_BROWSER)('the Keys and Activity views', () => {
     await drawer.getByRole('button', { name: 'Set TTL' }).click();
     await page.getByLabel('Seconds').fill('9000');
     await page.keyboard.press('Enter');
-    await drawer.getByText('2 h').waitFor();
+    await drawer.getByText(/^2 h (29|30) min$/).waitFor();
     await drawer.getByRole('button', { name: 'Delete' }).click();
     const confirm = page.getByRole('dialog', { name: 'Delete this key?' });
     await confirm.waitFor();
@@ -133,6 +133,95 @@ describe.skipIf(!HAS_BROWSER)('the Keys and Activity views', () => {
     await confirm.getByRole('button', { name: 'Delete' }).click();
     await page.getByText('No matching keys').waitFor();
     expect(await run(`EXISTS ${MARKUP}`)).toBe(0);
+  });
+
+  async function openKey(name: string): Promise<{ page: Page; drawer: Locator }> {
+    onTestFinished(async () => void (await client.call(['DEL', name])));
+    const page = await logIn('default');
+    await page.getByLabel('Pattern').fill(name);
+    await page.keyboard.press('Enter');
+    await page.getByRole('link', { name, exact: true }).click();
+    return { page, drawer: page.getByRole('dialog', { name }) };
+  }
+
+  it('finds a key with brackets by its name, and shows its TTL and time of expiry', async () => {
+    await run('SET cart[1] v EX 171921');
+    const { page, drawer } = await openKey('cart[1]');
+    await drawer.getByText('1 d 23 h').waitFor();
+    const at = new Date(Number(await run('PEXPIRETIME cart[1]')));
+    expect(await drawer.locator('time').getAttribute('datetime')).toBe(at.toJSON());
+    await run('EXPIREAT cart[1] 4118000000');
+    await page.reload();
+    await drawer.getByText(/Jun 2100 \d/).waitFor();
+  });
+
+  it('keeps the line breaks of a hash field, and pages through the rest of it', async () => {
+    const text = `${MARKUP}\n  indented\n${'some words '.repeat(2000)}the end`;
+    await client.call(['HSET', 'article', 'title', 'Two\nlines', 'body', text]);
+    const { page, drawer } = await openKey('article');
+    expect(await drawer.getByText(MARKUP).innerText()).toBe(text.slice(0, 1024));
+    await drawer.getByRole('button', { name: 'Show 21 KB more' }).click();
+    const element = page.getByRole('dialog', { name: 'Value (body)' });
+    const start = await element.locator('pre').innerText();
+    expect(await seriousViolations(page)).toEqual([]);
+    await element.getByRole('button', { name: 'Next' }).click();
+    expect(start + (await element.getByText('the end').innerText())).toBe(text);
+    await page.keyboard.press('Escape');
+    await element.waitFor({ state: 'detached' });
+    expect(await drawer.isVisible()).toBe(true);
+  });
+
+  it("closes a confirmation on the browser's Back, and reports an action that fails later", async () => {
+    await run('SET draft v');
+    const { page, drawer } = await openKey('draft');
+    await drawer.getByRole('button', { name: 'Delete' }).click();
+    await page.getByRole('dialog', { name: 'Delete this key?' }).waitFor();
+    await page.goBack();
+    await expect.poll(() => page.getByRole('dialog').count(), { timeout: 30_000 }).toBe(0);
+    expect(await run('EXISTS draft')).toBe(1);
+
+    await page.goForward();
+    await drawer.getByRole('button', { name: 'Set TTL' }).click();
+    await page.route('**/keys/expire', async (route) => {
+      await page.goBack();
+      await run('DEL draft');
+      await route.continue();
+    });
+    await page.keyboard.press('Enter');
+    await page.getByText('Set the TTL: there is no such key').waitFor();
+    expect(await page.getByRole('dialog').count()).toBe(0);
+  });
+
+  it('explains invalid input by its label, and gives an empty priority the default', async () => {
+    const page = await logIn('default');
+    const api = `http://127.0.0.1:${httpPort(daemon)}/v1/queues/forms`;
+    const headers = { authorization: `Basic ${btoa('default:pw')}` };
+    onTestFinished(async () => void (await fetch(api, { method: 'DELETE', headers })));
+    await page.request.post(`${api}/enqueue`, { headers, data: { payload: 0, priority: 9 } });
+    await navigate(page, 'Jobs');
+    await page.getByRole('link', { name: 'forms', exact: true }).click();
+    const form = page.getByRole('dialog');
+    const submit = async (payload: string, priority: string): Promise<void> => {
+      if (!(await form.isVisible())) await page.getByRole('button', { name: 'Add a job' }).click();
+      await form.getByLabel('Payload').fill(payload);
+      await form.getByLabel('Priority').fill(priority);
+      await page.keyboard.press('Enter');
+    };
+    for (const [payload, priority, problem] of [
+      ['hello', '5', 'Payload (JSON): expected JSON, such as'],
+      ['1', 'high', 'Priority (0 to 9): expected a whole number'],
+      ['1', '10', 'Priority (0 to 9): expected at most 9'],
+    ] as const) {
+      await submit(payload, priority);
+      await form.getByText(problem).waitFor();
+    }
+    for (const priority of ['', ' 0 ']) {
+      await submit('1', priority);
+      await form.waitFor({ state: 'detached' });
+    }
+    const listed = await page.request.get(`${api}/jobs?place=ready`, { headers });
+    const { jobs } = (await listed.json()) as { jobs: { priority: number }[] };
+    expect(jobs.map(({ priority }) => priority).sort()).toEqual([0, 5, 9]);
   });
 
   it('shows a restricted user the activity without unreadable keys', async () => {

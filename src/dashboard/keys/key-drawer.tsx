@@ -1,13 +1,14 @@
 // The details of the key that the URL names: its size, TTL and value, and the actions on it.
 
+import { useState } from 'preact/hooks';
 import type { ValuePage, ValueText } from '../../base/inspection.js';
 import { Empty, Loaded } from '../components/card.js';
 import { Button } from '../components/controls.js';
-import { confirmAction, Drawer } from '../components/dialog.js';
+import { confirmAction, Drawer, optionalNumber } from '../components/dialog.js';
 import { Pager, usePages } from '../components/pager.js';
 import { REPORT_TIMEOUT_MS } from '../components/report.js';
 import { Table, type TableColumn } from '../components/table.js';
-import { Badge, Facts, TextBlock } from '../components/values.js';
+import { Badge, Facts, TextBlock, Time } from '../components/values.js';
 import { api, hasStatus } from '../connection.js';
 import { bytes, count } from '../format.js';
 import { setParams, useUrl } from '../shell/navigation.js';
@@ -15,6 +16,12 @@ import { useApi } from '../shell/polling.js';
 import { keyLabel, TYPE_NAMES, ttlText } from './key-table.js';
 
 const REFRESH_MS = 5000;
+const TITLE_CHARS_MAX = 80;
+
+interface OpenElement {
+  readonly id: string;
+  readonly title: string;
+}
 
 function close(): void {
   setParams({ key: '' });
@@ -23,14 +30,16 @@ function close(): void {
 export function KeyDrawer() {
   const [, db, name = ''] = /^(\d+)\/(.*)$/s.exec(useUrl().params.key ?? '') ?? [];
   if (db === undefined) return null;
+  const path = `v1/keys/value?${new URLSearchParams({ db, key: name })}`;
   return (
     <Drawer title={keyLabel(Number(db), name)} onClose={close}>
-      <KeyDetails path={`v1/keys/value?${new URLSearchParams({ db, key: name })}`} />
+      <KeyDetails key={path} path={path} />
     </Drawer>
   );
 }
 
 function KeyDetails({ path }: { path: string }) {
+  const [opened, setOpened] = useState<OpenElement>();
   const pages = usePages(path);
   const value = useApi<ValuePage>(`${path}&cursor=${pages.cursors.at(-1) ?? 0}`, {
     everyMs: REFRESH_MS,
@@ -48,12 +57,16 @@ function KeyDetails({ path }: { path: string }) {
     <Loaded from={value}>
       {(page) => (
         <>
+          {opened && (
+            <ElementDrawer path={path} element={opened} onClose={() => setOpened(undefined)} />
+          )}
           <Facts
             rows={[
               ['Type', TYPE_NAMES[page.type]],
               ['Length', count(page.length)],
               ['Memory', bytes(page.bytes)],
               ['TTL', ttlText(page)],
+              ['Expires', expiryOf(page)],
             ]}
           />
           {page.read_only && (
@@ -66,34 +79,74 @@ function KeyDetails({ path }: { path: string }) {
             {page.may_delete && <Button onClick={() => deleteKey(page)}>Delete</Button>}
           </div>
           <Pager pages={pages} next={page.cursor} />
-          <ValueRows page={page} />
+          <ValueRows page={page} onOpen={setOpened} />
         </>
       )}
     </Loaded>
   );
 }
 
-function ValueRows({ page: { type, columns, rows } }: { page: ValuePage }) {
-  if (type === 'string') {
-    const { text, binary } = rows[0]![0]!;
-    return <TextBlock title={binary ? 'Binary value, escaped' : 'Value'} text={text} />;
-  }
+function expiryOf({ expires_at: at }: ValuePage) {
+  // A TTL can end after the last date that JavaScript knows.
+  return at && new Date(at).toJSON() ? <Time ms={at} /> : undefined;
+}
+
+function ValueRows({ page, onOpen }: { page: ValuePage; onOpen: (element: OpenElement) => void }) {
+  const { type, columns, rows } = page;
+  if (type === 'string') return <TextPage page={page} />;
   const byPosition = columns.map(
     (name, at): TableColumn<number> => ({
       name,
       kind: 'code',
-      cell: (row) => <ValueCell value={rows[row]![at]!} />,
+      cell: (row) => {
+        const before = rows[row]!.slice(0, at).map(({ text }) => text.slice(0, TITLE_CHARS_MAX));
+        const title = at === 0 ? name : `${name} (${before.join(' ')})`;
+        return <ValueCell value={rows[row]![at]!} onOpen={(id) => onOpen({ id, title })} />;
+      },
     }),
   );
   return <Table columns={byPosition} items={[...rows.keys()]} keyOf={String} />;
 }
 
-function ValueCell({ value: { text, binary, omitted_bytes } }: { value: ValueText }) {
+function ValueCell({ value, onOpen }: { value: ValueText; onOpen: (element: string) => void }) {
+  const { text, binary, omitted_bytes, element } = value;
+  const more = `${bytes(omitted_bytes)} more`;
   return (
     <>
-      {text} {binary && <Badge>binary</Badge>}{' '}
-      {omitted_bytes > 0 && <Badge>{bytes(omitted_bytes)} more</Badge>}
+      <div class="verbatim">{text}</div>
+      {binary && <Badge>binary</Badge>}{' '}
+      {element && <Button onClick={() => onOpen(element)}>Show {more}</Button>}
+      {/* Shards of 0.11.0 cannot page through an element. */}
+      {!element && omitted_bytes > 0 && <Badge>{more}</Badge>}
     </>
+  );
+}
+
+function TextPage({ page }: { page: ValuePage }) {
+  const { text, binary } = page.rows[0]![0]!;
+  return <TextBlock title={binary ? 'Binary value, escaped' : 'Value'} text={text} />;
+}
+
+/** Pages through one long element of a collection. */
+function ElementDrawer(props: { path: string; element: OpenElement; onClose: () => void }) {
+  const path = `${props.path}&element=${props.element.id}`;
+  const pages = usePages(path);
+  const value = useApi<ValuePage>(`${path}&cursor=${pages.cursors.at(-1) ?? 0}`, {
+    everyMs: 0,
+    timeoutMs: REPORT_TIMEOUT_MS,
+    scope: path,
+  });
+  return (
+    <Drawer title={props.element.title} onClose={props.onClose}>
+      <Loaded from={value}>
+        {(page) => (
+          <>
+            <Pager pages={pages} next={page.cursor} />
+            <TextPage key={page.cursor} page={page} />
+          </>
+        )}
+      </Loaded>
+    </Drawer>
   );
 }
 
@@ -116,10 +169,8 @@ function expireKey({ db, key, ttl_ms }: ValuePage): Promise<boolean> {
     text: `${keyLabel(db, key)} will be deleted after this time. An empty field removes the TTL.`,
     verb: 'Set TTL',
     fields: [{ name: 'ttl', label: 'Seconds', value }],
-    async run({ ttl = '' }) {
-      if (!/^(?:[1-9]\d{0,11})?$/.test(ttl)) throw new Error('Enter a positive whole number.');
-      await api.change('expireKey', { db, key, ttl: ttl === '' ? null : Number(ttl) });
-    },
+    run: (values) =>
+      api.change('expireKey', { db, key, ttl: optionalNumber(values, 'ttl') ?? null }),
     done: 'The TTL was changed.',
   });
 }

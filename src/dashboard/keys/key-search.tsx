@@ -58,7 +58,7 @@ export function KeySearch() {
   return (
     <Card title="Keys" tools={tools}>
       <SearchForm>
-        <SearchInput name="pattern" label="Pattern, such as user:*" />
+        <SearchInput name="pattern" label="Pattern or key, such as user:*" />
         <SearchSelect name="type" label="Type" choices={TYPES} />
         <SearchSelect name="db" label="Database" choices={DATABASES} />
       </SearchForm>
@@ -88,7 +88,8 @@ export function NoKeys({ isFiltered, hasMore }: { isFiltered: boolean; hasMore?:
   if (isFiltered) {
     return (
       <Empty icon="keys" title="No matching keys">
-        A pattern must match the whole key. Use <code>*</code> for any text.
+        A pattern must match the whole key. Use <code>*</code> for any text, and <code>\[</code> for
+        a bracket.
       </Empty>
     );
   }

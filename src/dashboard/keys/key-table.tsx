@@ -30,7 +30,11 @@ export function ttlText({ ttl_ms }: KeySummary): string {
 }
 
 const columns: readonly TableColumn<KeySummary>[] = [
-  { name: 'Key', kind: 'code', cell: ({ db, key }) => keyLabel(db, key) },
+  {
+    name: 'Key',
+    kind: 'code',
+    cell: ({ db, key }) => <span class="verbatim">{keyLabel(db, key)}</span>,
+  },
   {
     name: 'Type',
     kind: 'short',

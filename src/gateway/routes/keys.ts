@@ -25,6 +25,12 @@ const database = z.coerce
   .min(0)
   .max(DATABASE_COUNT - 1);
 const name = z.string().max(5000).describe('\\xNN stands for a byte, and \\\\ for a backslash');
+/** Only stars make a long pattern slow to match. */
+const keyPattern = name
+  .refine((text) => text.length <= 256 || !text.includes('*'), {
+    error: 'expected at most 256 characters in a pattern with *',
+  })
+  .describe('A glob pattern, or the exact name of a key');
 const oneKey = { db: database.default(0), key: name };
 
 async function readyViewer({ server, caller }: Call): Promise<Viewer> {
@@ -60,7 +66,7 @@ export const keyRoutes: readonly Route[] = [
       summary: 'Searches keys by pattern and type',
       input: z.object({
         db: database.default(0),
-        pattern: z.string().max(256).default('*'),
+        pattern: keyPattern.default('*'),
         type: z.enum(KEY_TYPES).optional(),
         internal: z.enum(['show', 'hide']).default('show').describe("Helios's own keys"),
         limit: z.coerce.number().int().min(1).max(200).default(50),
@@ -94,15 +100,22 @@ export const keyRoutes: readonly Route[] = [
         ...oneKey,
         cursor: z
           .string()
-          .regex(/^\d{1,20}(?:-\d{1,20})?$/)
+          .regex(/^\d{1,20}(?:-\d{1,20}){0,2}$/)
           .default('0')
           .describe('From the previous page'),
+        element: z
+          .string()
+          .regex(/^\d{1,20}(?:-\d{1,20}){0,2}\.\d\.\d{1,10}$/)
+          .optional()
+          .describe('From a truncated element, to page through that element'),
       }),
     },
     async (call) => {
       const page = await askShard(await readyViewer(call), ownerOfKey(call), 'value', call.input);
-      if (page === null) throw noSuchKey();
-      return page;
+      if (page !== null) return page;
+      throw call.input.element
+        ? new HttpError(404, 'the element has moved, changed or been deleted')
+        : noSuchKey();
     },
   ),
   route(
@@ -124,7 +137,12 @@ export const keyRoutes: readonly Route[] = [
       summary: 'Sets or removes the TTL of a key, unless it is a queue or coordination key',
       input: z.object({
         ...oneKey,
-        ttl: z.int().positive().nullable().describe('Seconds; null removes the TTL'),
+        ttl: z
+          .int()
+          .min(1)
+          .max(999_999_999_999)
+          .nullable()
+          .describe('Seconds; null removes the TTL'),
       }),
       audit: ({ db, key, ttl }) => keyAction({ db, key, change: ttl ?? 'persist' }),
     },

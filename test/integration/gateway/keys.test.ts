@@ -124,7 +124,56 @@ describe('the key browser', () => {
     expect(pages).toHaveLength(8);
     expect(pages.map(({ rows }) => rows[0]![0]!.text).join('')).toBe(text);
     const { rows } = await get<ValuePage>('/v1/keys/value', { key: 'list' });
-    expect(rows[0]![1]).toEqual({ text: '€'.repeat(341), binary: false, omitted_bytes: 118_977 });
+    expect(rows[0]![1]).toMatchObject({ text: '€'.repeat(341), omitted_bytes: 118_977 });
+  });
+
+  it.each([
+    'HSET k a b field #',
+    'HSET k a b # value',
+    'RPUSH k a #',
+    'SADD k a #',
+    'ZADD k 1 a 2 #',
+    'XADD k 5-1 a b field #',
+    'XADD k 5-1 # value',
+  ])('pages through the long element of %s', async (command) => {
+    const text = Array.from({ length: 5000 }, (_, at) => `${at}€\n`).join('');
+    await run(command.replace('#', text));
+    const { rows } = await get<ValuePage>('/v1/keys/value', { key: 'k' });
+    const [element = '', ...others] = rows.flat().flatMap((cell) => cell.element ?? []);
+    expect(others).toEqual([]);
+    const pages = await allPages<ValuePage>('/v1/keys/value', { key: 'k', element });
+    expect(pages.length).toBeGreaterThan(1);
+    expect(pages.map((page) => page.rows[0]![0]!.text).join('')).toBe(text);
+  });
+
+  it('does not show another element that has taken the position', async () => {
+    await run(`RPUSH k ${'a'.repeat(2000)} ${'b'.repeat(2000)}`);
+    const { rows } = await get<ValuePage>('/v1/keys/value', { key: 'k' });
+    const query = { key: 'k', element: rows[0]![1]!.element! };
+    for (const change of ['LPOP k', 'LPOP k', 'SET k text']) {
+      await run(change);
+      await expect(get('/v1/keys/value', query)).rejects.toThrow(/404.*has moved/);
+    }
+  });
+
+  it('pages through the fields of a wide stream entry', async () => {
+    const fields = Array.from({ length: 120 }, (_, at) => `f${at} v${at}`);
+    await run(`XADD k 1-1 ${fields.join(' ')}`, 'XADD k 1-2 last 7');
+    const pages = await allPages<ValuePage>('/v1/keys/value', { key: 'k' });
+    const rows = pages.flatMap((page) => page.rows);
+    expect(rows.map((cells) => cells.map(({ text }) => text).join(' '))).toEqual([
+      ...fields.map((field) => `1-1 ${field}`),
+      '1-2 last 7',
+    ]);
+  });
+
+  it('finds a key by its exact name, and still reads the name as a pattern', async () => {
+    const names = ['cart[1]', 'a[', 'App\\User', `${'long'.repeat(200)}[x]`];
+    await run('SET cart1 v', ...names.map((name) => `SET ${name} v`));
+    expect(await search({ pattern: 'cart[1]' })).toEqual(['cart1', 'cart[1]']);
+    for (const pattern of names.slice(1)) expect(await search({ pattern })).toHaveLength(1);
+    expect(await search({ pattern: 'cart[1]' }, restricted)).toEqual([]);
+    await expect(search({ pattern: '*a'.repeat(200) })).rejects.toThrow('at most 256');
   });
 
   it('escapes binary keys and values, and accepts the escaped names', async () => {

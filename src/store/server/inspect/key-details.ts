@@ -9,7 +9,7 @@ import { InternalWrite } from '../internal-write.js';
 import type { Server } from '../server.js';
 import { RefusedError } from '../sharding/link.js';
 import { formatName, NAME_BYTES_MAX, parseName } from './byte-text.js';
-import { valueLength, valueRows } from './value-rows.js';
+import { elementRows, valueLength, valueRows } from './value-rows.js';
 import type { Viewer } from './viewer.js';
 
 export interface KeyQuery {
@@ -58,17 +58,24 @@ function findKey(viewer: Viewer, query: KeyQuery): { db: Database; key: string }
   return db.has(key, group.now()) && viewer.mayRead(db.index, key) ? { db, key } : null;
 }
 
+/** Null if the key or the requested element is missing. */
 export function readValue(
   viewer: Viewer,
-  query: KeyQuery & { readonly cursor: string },
+  query: KeyQuery & { readonly cursor: string; readonly element?: string | undefined },
 ): ValuePage | null {
   const found = findKey(viewer, query);
   if (found === null) return null;
   const { db, key } = found;
   const summary = summarizeKey(viewer.server, db, key);
+  const { cursor, element } = query;
+  const value = db.peek(key, 0)!;
+  const now = viewer.server.group.now();
+  const rows = element ? elementRows(value, element, cursor, now) : valueRows(value, cursor, now);
+  if (rows === null) return null;
   return {
     ...summary,
-    ...valueRows(db.peek(key, 0)!, query.cursor, viewer.server.group.now()),
+    ...rows,
+    expires_at: db.table.expireAt(db.table.find(key)) || null,
     may_delete: !summary.read_only && viewer.mayRun(db.index, ['del', key]),
     may_expire: !summary.read_only && viewer.mayRun(db.index, ['expire', key, '1']),
   };

@@ -62,10 +62,12 @@ export function searchShard(
   const { group } = viewer.server;
   const db = group.machine.keyspace.database(query.db);
   const pattern = parsePattern(query.pattern);
+  // A name such as `cart[1]` does not match itself as a pattern.
+  const name = parseName(query.pattern);
   const now = group.now();
   const matches = (key: string, slot: number): boolean =>
     !(query.internal === 'hide' && isInternalKey(key)) &&
-    (pattern === '*' || globMatches(pattern, key.slice(0, NAME_BYTES_MAX))) &&
+    (pattern === '*' || key === name || globMatches(pattern, key.slice(0, NAME_BYTES_MAX))) &&
     (query.type === undefined || typeName(db.table.valueAt(slot)!) === query.type) &&
     viewer.mayRead(db.index, key);
   return paced(viewer.server, async (pacer) => {

@@ -1,21 +1,42 @@
-// Reads one page of a value as rows of text. A cursor is a byte offset, a position or a stream ID.
+// Reads one page of a value as rows of text, and copies no more of a long element than it shows.
+// A cursor is a byte offset, a position, or a stream ID with an optional field number.
 
 import { assertNever } from '../../../base/assert.js';
 import type { ValuePage, ValueText } from '../../../base/inspection.js';
+import { latin1 } from '../../../base/latin1.js';
 import { formatDouble, toNumberIfSafe } from '../../../base/numbers.js';
+import { crc32 } from '../../../platform/checksum.js';
 import { lengthOf } from '../../commands/typed-lookup.js';
+import { cellLength, cellText, type RowCell } from '../../keyspace/cell.js';
 import type { StreamValue } from '../../keyspace/stream.js';
-import { formatId, ID_MAX, idAfter, isBefore, type StreamId } from '../../keyspace/stream-id.js';
-import type { StringValue, Value } from '../../keyspace/value.js';
+import { formatId, ID_MAX } from '../../keyspace/stream-id.js';
+import type { CollectionValue, Value } from '../../keyspace/value.js';
 import { formatValue } from './byte-text.js';
 
 type Rows = Pick<ValuePage, 'columns' | 'rows' | 'cursor'>;
 
+/** Text with one character per byte. */
+interface Bytes {
+  readonly length: number;
+  slice(start: number, end: number): string;
+}
+
+interface Row {
+  readonly cursor: string;
+  /** Empty for an expired hash field. */
+  readonly cells: readonly Bytes[];
+}
+
 const ROWS_PER_PAGE = 50;
 const CELL_BYTES_MAX = 1024;
-const STRING_PAGE_BYTES = 16 * 1024;
-/** Stream entries are copied whole, so a page ends once it has read this much. */
-const STREAM_PAGE_BYTES = 1024 * 1024;
+const TEXT_PAGE_BYTES = 16 * 1024;
+const COLUMNS = {
+  hash: ['Field', 'Value'],
+  list: ['Index', 'Value'],
+  set: ['Member'],
+  zset: ['Score', 'Member'],
+  stream: ['ID', 'Field', 'Value'],
+} as const;
 
 export function valueLength(value: Value): number {
   if (typeof value !== 'object' || value.type === 'string') return lengthOf(value);
@@ -23,77 +44,105 @@ export function valueLength(value: Value): number {
 }
 
 export function valueRows(value: Value, cursor: string, now: number): Rows {
-  const from = Number.parseInt(cursor, 10);
-  if (typeof value !== 'object' || value.type === 'string') return stringRows(value, from);
-  const page = (columns: string[], rowAt: (at: number) => readonly string[] | null): Rows => {
-    const length = valueLength(value);
-    const end = Math.min(length, from + ROWS_PER_PAGE);
-    const rows: ValueText[][] = [];
-    for (let at = from; at < end; at++) {
-      const row = rowAt(at);
-      if (row !== null) rows.push(row.map(cell));
-    }
-    return { columns, rows, cursor: end < length ? String(end) : null };
+  if (typeof value !== 'object') return textRows(String(value), cursor);
+  if (value.type === 'string') return textRows(value, cursor);
+  const found = readRows(value, cursor, ROWS_PER_PAGE + 1, now);
+  const shown = found.slice(0, ROWS_PER_PAGE).filter(({ cells }) => cells.length > 0);
+  const rows = shown.map((row) =>
+    row.cells.map((cell, column) => {
+      const text = textAt(cell, 0, CELL_BYTES_MAX);
+      return text.omitted_bytes > 0 ? { ...text, element: elementId(value, row, column) } : text;
+    }),
+  );
+  return { columns: COLUMNS[value.type], rows, cursor: found[ROWS_PER_PAGE]?.cursor ?? null };
+}
+
+/** One page of an element. Null if the element is no longer at its position. */
+export function elementRows(value: Value, id: string, cursor: string, now: number): Rows | null {
+  if (typeof value !== 'object' || value.type === 'string') return null;
+  const [rowCursor = '', column] = id.split('.');
+  const [row] = readRows(value, rowCursor, 1, now);
+  const cell = row?.cells[Number(column)];
+  if (row === undefined || cell === undefined) return null;
+  return elementId(value, row, Number(column)) === id ? textRows(cell, cursor) : null;
+}
+
+/** Writes shift positions, so the ID has a checksum of the hash field's name or of the element. */
+function elementId({ type }: CollectionValue, { cursor, cells }: Row, column: number): string {
+  const name = cells[type === 'hash' ? 0 : column]!;
+  const start = Buffer.from(name.slice(0, Math.min(name.length, TEXT_PAGE_BYTES)), 'latin1');
+  return `${cursor}.${column}.${crc32(start, name.length)}`;
+}
+
+function textRows(whole: Bytes, cursor: string): Rows {
+  const start = Math.min(Number.parseInt(cursor, 10), whole.length);
+  const text = textAt(whole, start, TEXT_PAGE_BYTES);
+  const next = text.omitted_bytes > 0 ? String(whole.length - text.omitted_bytes) : null;
+  return { columns: ['Value'], rows: [[text]], cursor: next };
+}
+
+function textAt(whole: Bytes, start: number, bytesMax: number): ValueText {
+  // The extra byte shows whether the text would end inside a character.
+  const end = Math.min(whole.length, start + bytesMax + 1);
+  const text = formatValue(whole.slice(start, end), bytesMax);
+  return { ...text, omitted_bytes: text.omitted_bytes + whole.length - end };
+}
+
+function readRows(value: CollectionValue, cursor: string, count: number, now: number): Row[] {
+  const byPosition = (cellsAt: (at: number) => readonly string[]): Row[] => {
+    const from = Number.parseInt(cursor, 10);
+    const length = Math.min(count, valueLength(value) - from);
+    return Array.from({ length }, (_, at) => ({
+      cursor: String(from + at),
+      cells: cellsAt(from + at),
+    }));
   };
   switch (value.type) {
     case 'hash':
-      return page(['Field', 'Value'], (at) =>
-        value.volatileSize > 0 && value.hasExpired(now, at) ? null : value.at(at),
+      return byPosition((at) =>
+        value.volatileSize > 0 && value.hasExpired(now, at) ? [] : value.at(at),
       );
     case 'list':
-      return page(['Index', 'Value'], (at) => [String(at), value.get(at)!]);
+      return byPosition((at) => [String(at), value.get(at)!]);
     case 'set':
-      return page(['Member'], (at) => [value.at(at)]);
+      return byPosition((at) => [value.at(at)]);
     case 'zset':
-      return page(['Score', 'Member'], (at) => {
+      return byPosition((at) => {
         const [member, score] = value.at(at)!;
         return [formatDouble(score), member];
       });
     case 'stream':
-      return streamRows(value, cursor);
+      return streamRows(value, cursor, count);
     default:
       return assertNever(value, 'value type');
   }
 }
 
-function cell(text: string): ValueText {
-  return formatValue(text, CELL_BYTES_MAX);
-}
-
-function stringRows(value: StringValue, from: number): Rows {
-  const whole = typeof value === 'number' ? String(value) : value;
-  const start = Math.min(from, whole.length);
-  // The extra byte shows whether the page would end inside a character.
-  const part = whole.slice(start, Math.min(whole.length, start + STRING_PAGE_BYTES + 1));
-  const shown = formatValue(part, STRING_PAGE_BYTES);
-  const end = start + part.length - shown.omitted_bytes;
-  return {
-    columns: ['Value'],
-    rows: [[{ ...shown, omitted_bytes: whole.length - end }]],
-    cursor: end < whole.length ? String(end) : null,
-  };
-}
-
 /** Each field of an entry is a row. */
-function streamRows(stream: StreamValue, cursor: string): Rows {
-  const [ms = 0, seq = 0] = cursor.split('-').map((part) => toNumberIfSafe(BigInt(part)));
-  const last = stream.lastEntryId;
-  const rows: ValueText[][] = [];
-  let next: StreamId | null = { ms, seq };
-  let bytes = 0;
-  while (next !== null && rows.length < ROWS_PER_PAGE && bytes < STREAM_PAGE_BYTES) {
-    const entries = stream.read(next, ID_MAX, 1);
-    next = null;
-    for (const { id, items } of entries) {
-      const fields = items.length / 2;
-      for (let at = 0; at < Math.min(fields, ROWS_PER_PAGE); at++) {
-        rows.push([formatId(id), items[2 * at]!, items[2 * at + 1]!].map(cell));
-      }
-      const omitted = fields - ROWS_PER_PAGE;
-      if (omitted > 0) rows.push([formatId(id), `(${omitted} more fields)`, ''].map(cell));
-      for (const item of items) bytes += item.length;
-      if (isBefore(id, last)) next = idAfter(id);
-    }
-  }
-  return { columns: ['ID', 'Field', 'Value'], rows, cursor: next === null ? null : formatId(next) };
+function streamRows(stream: StreamValue, cursor: string, count: number): Row[] {
+  const [ms = 0, seq = 0, skip = 0] = cursor.split('-').map((part) => toNumberIfSafe(BigInt(part)));
+  const start = { ms, seq };
+  const rows: Row[] = [];
+  stream.locateRange({ start, end: ID_MAX, limit: count, isReverse: false }, (entry, location) => {
+    const id = formatId(entry);
+    const first = id === formatId(start) ? Number(skip) : 0;
+    let items = 0;
+    let name: Bytes = '';
+    const writeBulk = (item: RowCell): void => {
+      const field = items++ >> 1;
+      if (field < first || rows.length === count) return;
+      if (items % 2 === 1) name = bytesOf(item);
+      else rows.push({ cursor: field ? `${id}-${field}` : id, cells: [id, name, bytesOf(item)] });
+    };
+    location.node.writeItems(location.at, { writeBulk });
+    return rows.length < count;
+  });
+  return rows;
+}
+
+/** A long item is not copied, so the result is valid only until the stream changes. */
+function bytesOf(item: RowCell): Bytes {
+  if (typeof item === 'string' || cellLength(item) <= CELL_BYTES_MAX) return cellText(item);
+  const { bytes, start, end } = item;
+  return { length: end - start, slice: (from, to) => latin1(bytes, start + from, start + to) };
 }
