@@ -359,6 +359,8 @@ export class Session implements Client, OutputOwner, QueueOwner, IntakeOwner, Ba
           break;
         }
       }
+      assert(this.#deferred === null, 'no command overtakes a deferred reply');
+      assert(this.optimisticRead === null, 'no command overtakes a write that is tried as a read');
       server.dispatch(this);
     }
     replies.endPass();
@@ -436,6 +438,7 @@ export class Session implements Client, OutputOwner, QueueOwner, IntakeOwner, Ba
     this.backpressure.hold(HOLD.WITHHELD);
     this.#output.pause();
     return () => {
+      assert(this.#outputHolds > 0, 'a hold on the output is released once');
       if (--this.#outputHolds > 0 || this.closed) return;
       this.#output.resume();
       this.backpressure.release(HOLD.WITHHELD);

@@ -3,6 +3,7 @@
 // intake.ts decides whether the socket is still read meanwhile, and output.ts closes a connection
 // that exceeds its output limit.
 
+import { assert } from '../../../../base/assert.js';
 import type { RequestDecoder } from '../../../resp/decoder.js';
 import type { ErrorReply } from '../../../resp/reply.js';
 import type { GateName } from '../../gates.js';
@@ -102,6 +103,7 @@ export class Backpressure implements SlicedConnection {
 
   /** The command being dispatched is dispatched again once `why` is released. */
   postpone(why: Hold): void {
+    assert(!this.postponed, 'the decoder holds one postponed command');
     this.postponed = true;
     this.#holdBits |= why;
   }
@@ -156,6 +158,7 @@ export class Backpressure implements SlicedConnection {
   }
 
   resume(): void {
+    assert(this.isHeld(HOLD.SLICE), 'a connection is resumed once per wait');
     this.#holdBits &= ~HOLD.SLICE;
     this.#owner.wakeUp();
     // One socket read happens before the connection can be paused again.

@@ -2,6 +2,7 @@
 // OUTPUT_HIGH bytes are unsent, or earlier if client memory is scarce. The connection is closed
 // above client-output-buffer-limit, or above OUTPUT_LIMIT if that is unlimited.
 
+import { assert } from '../../../../base/assert.js';
 import { putLatin1 } from '../../../../base/latin1.js';
 import type { Connection } from '../../../../platform/net.js';
 import {
@@ -101,7 +102,8 @@ export class Output {
   }
 
   resume(): void {
-    const { parts, bytes } = this.#paused!;
+    assert(this.#paused !== null, 'only paused output resumes');
+    const { parts, bytes } = this.#paused;
     this.#paused = null;
     if (bytes > 0) this.#write(parts, bytes);
   }
@@ -242,6 +244,7 @@ export class Output {
   }
 
   #flushStaged(): void {
+    assert(stagingOwner === this, "a connection never sends another one's staged replies");
     if (this.#stagedBytes + this.#pendingText.length <= staging.length) {
       this.#stageText(this.#pendingText);
       this.#pendingText = '';

@@ -14,6 +14,7 @@
 // Those replies are used only if the group confirms them and no slot was answered meanwhile, so a
 // client never sees the state go backwards.
 
+import { assert } from '../../../../base/assert.js';
 import { RingBuffer } from '../../../../base/ring-buffer.js';
 import type { GroupRequests, PendingRead } from '../../../replica/group.js';
 import type { ErrorReply, Reply } from '../../../resp/reply.js';
@@ -238,6 +239,10 @@ export class ReplyQueue {
 
   /** `held` must be the value that was passed to reserve(). */
   fill(slot: number, reply: Reply | typeof NO_REPLY, held: number): void {
+    const found = this.#slots.at(slot - this.#firstSlot);
+    const isReserved = found === PENDING || found === READ_HOLD;
+    // Building the reply may have closed the connection, which clears the queue.
+    assert(isReserved || this.#backpressure.closed, 'a reserved slot is filled once');
     const size = sizeOf(reply);
     this.#heldBytes += size - held;
     if (slot === this.#firstSlot) this.#sendFirst(reply, size);
@@ -299,6 +304,7 @@ export class ReplyQueue {
       follows = slot instanceof QueuedRead && slot.task === null && slot.entry.fast;
     }
     if (slots.length === 0) {
+      assert(this.#heldBytes === 0 || this.#backpressure.closed, 'an empty queue holds no bytes');
       this.#lastChunk = null;
       this.#slotsMax = INITIAL_SLOT_LIMIT;
       this.#backpressure.onSettled();

@@ -3,6 +3,7 @@
 // wait. Timers, peers and new input are served between slices. The next slice runs the shortest
 // jobs first, so a cheap command waits for only one or two slow commands, however many are queued.
 
+import { assert } from '../../../../base/assert.js';
 import type { Clock } from '../../../../platform/clock.js';
 import { ErrorReply } from '../../../resp/reply.js';
 import type { Client } from '../../client.js';
@@ -124,6 +125,7 @@ export class TimeSlices {
   endWrite(expected: number): void {
     if (expected === 0) return;
     this.#slowWriteMicros -= expected;
+    assert(this.#slowWriteMicros >= 0, 'a write returns its reserved time once');
     if (this.#waiting.length > 0) this.#schedule(0);
   }
 

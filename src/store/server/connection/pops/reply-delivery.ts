@@ -5,6 +5,7 @@
 // that end may still be on its way, so a reply is in doubt: it counts as sent only if the
 // connection is still open a little later.
 
+import { assert } from '../../../../base/assert.js';
 import type { Absence } from '../../../replica/writes/absence.js';
 import type { Session } from '../session.js';
 
@@ -55,6 +56,7 @@ export class ReplyDelivery {
     const outcome = this.#outcome(now);
     if (outcome !== 'pending' && this.#keepsConnectionOpen) {
       const session = this.#session;
+      assert(session.repliesInDoubt > 0, 'a reply in doubt is decided once');
       if (--session.repliesInDoubt === 0 && session.lifecycle.closesWhenAnswered)
         session.needsFlush();
     }

@@ -1,5 +1,6 @@
 // The open transaction and the watched keys of one connection.
 
+import { assert } from '../../../../base/assert.js';
 import type { ClientMulti } from '../../client.js';
 import type { Transaction } from './transaction.js';
 import { Watch, type WatchTable } from './watches.js';
@@ -28,6 +29,7 @@ export class MultiState implements ClientMulti {
 
   watchKeys(db: number, keys: readonly string[], now: number): void {
     this.watch ??= new Watch(db);
+    assert(this.watch.db === db, 'a watch covers one database');
     for (const key of keys) this.#watches.add(this.watch, key, now);
   }
 

@@ -2,6 +2,7 @@
 // otherwise runs them locally. Server commands (PING, CLIENT ...) always run locally, when the
 // reply is assembled. A transaction fails if it exceeds the limits on commands or bytes.
 
+import { assert } from '../../../../base/assert.js';
 import { databaseIndex } from '../../../commands/arguments.js';
 import { encodeTransaction, type WriteBytes } from '../../../machine/payload.js';
 import { ErrorReply, OK, type Reply } from '../../../resp/reply.js';
@@ -121,6 +122,7 @@ export class Transaction {
     start: number,
     end: number,
   ): Omit<WriteBytes, 'watchIndex' | 'user'> {
+    assert(!this.failed, 'a transaction that lacks a command never enters the log');
     if (watch === null && chunk === this.#multiChunk && start === this.#contiguousEnd) {
       return { chunk, start: this.#multiStart, end, db: this.#dbAtMulti, endDb: this.#db };
     }
@@ -164,12 +166,14 @@ export class Transaction {
     const share = micros / Math.max(1, this.#commands.length);
     if (executor.profiler.isActive) this.#profile(client, executor, share);
     let next = this.#hiddenSelect ? 1 : 0;
-    return this.#commands.map((command): Reply => {
+    const replies = this.#commands.map((command): Reply => {
       if (!command.logged) return countError(runServerCommand(command, client, executor), executor);
       const own = reply[next++] as Reply;
       executor.record(client, command.entry, share, own instanceof ErrorReply, null);
       return countError(own, executor);
     });
+    assert(next === reply.length, 'the state machine answers each logged command');
+    return replies;
   }
 
   #profile(client: Client, { profiler }: Executor, microsEach: number): void {

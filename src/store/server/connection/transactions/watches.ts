@@ -2,6 +2,7 @@
 // log. The state machine checks for later changes (OriginRun.watchIndex). A watch lasts until the
 // reply to EXEC, or until DISCARD, UNWATCH, RESET or disconnect.
 
+import { assert } from '../../../../base/assert.js';
 import type { EventName, KeyspaceListener } from '../../../keyspace/events.js';
 import type { Keyspace } from '../../../keyspace/keyspace.js';
 import type { Machine } from '../../../machine/machine.js';
@@ -127,6 +128,7 @@ function watchesOf(holders: Watch | Set<Watch> | undefined): Iterable<Watch> {
 
 function removeHolder(marks: Map<string, Watch | Set<Watch>>, key: string, watch: Watch): void {
   const holders = marks.get(key);
-  if (!(holders instanceof Set)) marks.delete(key);
-  else if (holders.delete(watch) && holders.size === 0) marks.delete(key);
+  const wasHolder = holders instanceof Set ? holders.delete(watch) : holders === watch;
+  assert(wasHolder, 'a watch is listed under each of its keys');
+  if (!(holders instanceof Set) || holders.size === 0) marks.delete(key);
 }
