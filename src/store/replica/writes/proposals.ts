@@ -23,7 +23,7 @@ import type { PendingWrite, WriteSource } from '../group.js';
 /** Writes with consecutive sequence numbers that travel together. */
 export interface ProposalBatch extends GatheredPayload {
   readonly firstSeq: number;
-  /** Entries become null when their client was answered before they were applied. */
+  /** An entry becomes null when its client is answered. */
   readonly writes: (PendingWrite | null)[];
   /** The sum of PendingWrite.cost. */
   readonly cost: number;
@@ -183,7 +183,10 @@ export class Proposals implements ResultSink {
 
   applied(seq: number, reply: Reply): void {
     const write = this.#writeOf(seq);
-    const mayBeNoOp = this.#batches.peek()!.noOps > 0 && write?.isCancelled === true;
+    const batch = this.#batches.peek()!;
+    // The rest of the entry may fail, and `failAll` must not answer this write again.
+    batch.writes[seq - batch.firstSeq] = null;
+    const mayBeNoOp = batch.noOps > 0 && write?.isCancelled === true;
     if (mayBeNoOp && Array.isArray(reply) && reply.length === 0) write.onFailed(CANCELLED);
     else write?.onApplied(reply);
     this.#dropBatchIfDone(seq);

@@ -116,6 +116,16 @@ describe('proposals of this node', () => {
     expect(proposals.bytes).toBe(0);
   });
 
+  it('keep their one answer when the node abandons a partly applied entry', () => {
+    const proposals = new Proposals();
+    const writes = ['INCR a', 'INCR b'].map((text) => Write.of(text));
+    for (const write of writes) proposals.add(write, 1);
+    proposals.nextBatch();
+    proposals.applied(1, 1);
+    proposals.failAll();
+    expect(writes.map((write) => write.seen)).toEqual([['reply 1'], ['UNKNOWN']]);
+  });
+
   it('time out as not executed before they get a sequence number, and as UNKNOWN after', () => {
     const proposals = new Proposals();
     const [sent, waiting, young] = ['INCR a', 'INCR b', 'INCR c'].map((text) => Write.of(text));
