@@ -132,7 +132,10 @@ export class SharedLists {
     this.stop();
     this.#useSecrets(config);
     const profile = sendingProfile(config, dkimKeys, externalAddresses(interfaces()));
+    const isReload = this.#profile !== undefined;
     this.#profile = new ProfilePublisher(profile, clock);
+    // The next heartbeat names the new profile, and may leave before the next poll.
+    if (isReload && this.#store.up) void this.#profile.poll(this.#store, config.namespace);
     this.#proof = null;
     this.logins = new MergedLogins(config, this.#cache, clock, hashing);
     const { returnDomains } = config;

@@ -2,6 +2,7 @@
 
 import { createServer } from 'node:net';
 import { describe, expect, it, onTestFinished } from 'vitest';
+import { readSendingProfile } from '../../../src/mail/lists/sending-profile.js';
 import type { Daemon } from '../../harness/daemon.js';
 import { hasRelease, PREVIOUS_RELEASE, releaseDirectory } from '../../harness/releases.js';
 import { authUser } from '../../harness/smtp-user.js';
@@ -201,4 +202,18 @@ it('smtp domains check covers the pools from which a domain can send, once each'
     expect.stringMatching(/SPF +wrong +pool ours 192.0.2.7/),
     expect.stringMatching(/PTR +missing +pool ours 192.0.2.7/),
   ]);
+});
+
+it('stores a new sending profile before a heartbeat can name it', async () => {
+  await rig.start('dns: ["127.0.0.1:9"]');
+  const { lists, reception, store: nodeStore } = rig.nodes[0]!.service;
+  const { config } = reception.options;
+  const before = lists.facts.profile;
+  lists.use({ config: { ...config, hostname: 'new.test' }, tls: null, dkimKeys: [] });
+  const { profile } = lists.facts;
+  expect(profile).not.toBe(before);
+  await nodeStore.command('set', 'heartbeat', profile, 'PX', 1_000);
+  expect(await readSendingProfile(nodeStore, config.namespace, profile)).toMatchObject({
+    defaultRoute: [{ helo: 'new.test' }],
+  });
 });
