@@ -156,4 +156,11 @@ export const FEATURE_MUTANTS: readonly Mutant[] = [
     to: 'reply instanceof ErrorReply',
     profile: 'optimistic',
   },
+  {
+    name: 'full-entry-drops-the-next-batch',
+    file: 'store/replica/writes/sequencer.ts',
+    from: 'this.#peekedCount = used;',
+    to: 'this.#peekedCount = cost >= this.#fullCost ? used + 1 : used;',
+    profile: 'bursts',
+  },
 ];
