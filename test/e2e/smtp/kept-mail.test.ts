@@ -42,7 +42,7 @@ async function start(script: Script, queue = ''): Promise<Provider> {
   return hop;
 }
 
-async function submit(message: MessageOptions = {}): Promise<string> {
+async function submit(message: MessageOptions & { login?: string[] } = {}): Promise<string> {
   const reply = await sendOne(rig.nodes[0]!.smtpPort, message);
   expect(reply).toMatch(/^250 /);
   return queueIdOf(reply);

@@ -26,10 +26,10 @@ async function start() {
   await cluster.ready();
   const leader = await cluster.leader();
   const [crashing, follower] = cluster.others(leader);
-  return { leader, crashing, follower };
+  return { leader, crashing: crashing!, follower: follower! };
 }
 
-async function openStore(ports) {
+async function openStore(ports: readonly number[]) {
   const url = `valkey://${ports.map((port) => `127.0.0.1:${port}`)}`;
   const store = await connectStore(url, { commandTimeoutMs: NO_TIMEOUT_MS, onWarning: () => {} });
   onTestFinished(() => store.close());
@@ -49,11 +49,11 @@ async function deafPort() {
   return port;
 }
 
-async function connectionsOf({ port }) {
+async function connectionsOf({ port }: { port: number }) {
   return Number(parseInfo(await ask(port, 'INFO stats')).total_connections_received);
 }
 
-function writeAgain(store) {
+function writeAgain(store: Awaited<ReturnType<typeof openStore>>) {
   return eventually('it writes again', () => store.command('set', 'a', 'after'));
 }
 

@@ -16,7 +16,9 @@ function setUp() {
   const health = new NodeHealth({
     clock,
     log: silentLogger,
-    peers: async () => [{ id: 'peer', source: 'peer', rescued, confirmed: [], accepted: [] }],
+    peers: async () => [
+      { id: 'peer', source: 'peer', rescued, confirmed: [], accepted: [], pools: {} },
+    ],
     canConnect: async () => false,
   });
   const targetAt = (name: string): DeliveryTarget => ({
