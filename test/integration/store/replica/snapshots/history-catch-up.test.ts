@@ -96,10 +96,10 @@ describe('a member that is behind', () => {
     heal();
     await expectConverged(nodes);
     expect(countLogLines(lagging, 'Snapshot installed')).toBe(0);
-    const feeds = others.map((node) =>
-      countLogLines(node, 'Member caught up from the log on disk'),
+    // The leader polls for the last acknowledgement, so it logs after the member has caught up.
+    await eventually('the leader has logged it', () =>
+      others.some((node) => countLogLines(node, 'Member caught up from the log on disk') > 0),
     );
-    expect(Math.max(...feeds)).toBeGreaterThan(0);
   });
 
   it('gets a snapshot if no log is kept', async () => {
