@@ -85,6 +85,8 @@ it('a 10 KB message is written once and read once', async () => {
 });
 
 it('each part of a 1 MB message is written once and read once, outside of scripts', async () => {
+  // The first large body has to load its script, so its job overtakes it and is sent again.
+  await relay(largeMessage(100_000));
   const lines = Array.from({ length: 10_000 }, (_, at) => String(at).padEnd(98, '-'));
   const { calls, bytes } = await relay(`Subject: parts\r\n\r\n${lines.join('\r\n')}\r\n`);
   expect(calls).toEqual({
