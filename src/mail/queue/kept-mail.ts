@@ -20,6 +20,7 @@ import type { JobStore } from '../../client/jobs/store.js';
 import type { Clock } from '../../platform/clock.js';
 import { QueueLayout } from '../queue-layout.js';
 import { messageIdOf } from './bodies.js';
+import { scanHash } from './hash-scan.js';
 import * as lua from './lua/texts.js';
 
 /** Recipients that failed in one attempt, and that one bounce reports. */
@@ -201,20 +202,15 @@ export class KeptMail {
   /** Reads every record. */
   async sizes(): Promise<KeptSize[]> {
     const sizes = new Map<string, KeptSize>();
-    let cursor = '0';
-    do {
-      const scan = ['hscan', `${this.#prefix}kept`, cursor, 'COUNT', SCAN_PAGE_SIZE] as const;
-      const [next, pairs] = (await this.#store.command(...scan)) as [string, string[]];
-      const ids = pairs.filter((_, at) => at % 2 === 0);
-      const shares = await this.#sharesOfBodies(ids);
-      for (const [at, id] of ids.entries()) {
-        const record = JSON.parse(pairs[2 * at + 1]!) as KeptRecord;
+    for await (const page of scanHash(this.#store, `${this.#prefix}kept`, SCAN_PAGE_SIZE)) {
+      const shares = await this.#sharesOfBodies(page.map(([id]) => id));
+      for (const [at, [id, text]] of page.entries()) {
+        const record = JSON.parse(text) as KeptRecord;
         const { scope = '', expiresAt } = record;
         const use = useOf(record, this.#clock.now());
         sizes.set(id, { id, scope, bytes: record.bytes + shares[at]!, expiresAt, use });
       }
-      cursor = next;
-    } while (cursor !== '0');
+    }
     return [...sizes.values()];
   }
 
@@ -270,7 +266,6 @@ export class KeptMail {
   }
 
   async #sharesOfBodies(ids: readonly string[]): Promise<number[]> {
-    if (ids.length === 0) return [];
     const key = `${this.#prefix}kept-bodies`;
     const texts = await this.#store.command('hmget', key, ...ids.map(messageIdOf));
     return (texts as (string | null)[]).map((text) => {
