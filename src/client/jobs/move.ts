@@ -70,9 +70,11 @@ function canMove(job: JobInfo): boolean {
 /** The target ignores a job whose id it has. That is right only for the copy of an earlier move. */
 function hasRoom(job: JobInfo, namesake: JobInfo | undefined): boolean {
   if (namesake === undefined) return true;
-  const contentOf = ({ payloadText, headers, parts }: JobInfo): string =>
-    JSON.stringify([payloadText, headers, parts]);
   return namesake.place !== 'dead' && contentOf(namesake) === contentOf(job);
+}
+
+function contentOf({ payloadText, headers, parts }: JobInfo): string {
+  return JSON.stringify([payloadText, headers, parts]);
 }
 
 async function moveBatch(
@@ -87,17 +89,24 @@ async function moveBatch(
   const ours = jobs.filter((job) => !lost.has(job));
   const now = await from.admin.now();
   const added = await Promise.allSettled(ours.map((job) => copyJob(to, from, job, now)));
-  const done = ours.filter((_, at) => added[at]?.status === 'fulfilled').map(({ id }) => id);
+  const sent = ours.filter((_, at) => added[at]?.status === 'fulfilled');
+  // Another job may have taken an id since the check in moveJobs().
+  const inTarget = await to.admin[GET_ALL](sent.map(({ id }) => id));
+  const contents = new Map(inTarget.map((job) => [job.id, contentOf(job)]));
+  const done = sent
+    .filter((job) => !contents.has(job.id) || contents.get(job.id) === contentOf(job))
+    .map(({ id }) => id);
   await from.admin.remove(done);
-  const failure = added.find((each) => each.status === 'rejected');
-  if (failure === undefined) return done;
+  if (done.length === ours.length) return done;
   const left = ours.filter(({ id }) => !done.includes(id));
   // Delayed jobs stay held, because releasing them would run them too early.
   const early = left.filter(({ place }) => place === 'ready').map(({ id }) => id);
   await from.admin.release(early);
+  const failure = added.find((each) => each.status === 'rejected');
+  const reason = failure ? reasonOf(failure.reason) : `other jobs took their ids in ${to.name}`;
   const many = left.length === 1 ? '1 job stays' : `${left.length} jobs stay`;
   const stay = `${many} in ${from.name}, delayed ones on hold`;
-  throw new OperationalError('E_JOB', `${reasonOf(failure.reason)}; ${stay}`);
+  throw new OperationalError('E_JOB', `${reason}; ${stay}`);
 }
 
 async function copyJob(to: JobQueue, from: JobQueue, job: JobInfo, now: number): Promise<void> {

@@ -91,6 +91,17 @@ describe.each(SERVERS)('an operator on %s', (_, start) => {
     expect(await queue.admin.get('copied')).toBeNull();
   });
 
+  it('keeps a job whose id is taken in the target during the move', async () => {
+    await queue.enqueue({ id: 'late', payload: 'mine' });
+    const hold = queue.admin.hold.bind(queue.admin);
+    queue.admin.hold = async (ids) => {
+      await other.enqueue({ id: 'late', payload: 'theirs' });
+      return hold(ids);
+    };
+    await expect(moveJobs(queue, other, ['late'])).rejects.toThrow('1 job stays in a');
+    expect(await queue.admin.get('late')).toMatchObject({ place: 'ready', payload: 'mine' });
+  });
+
   it('keeps jobs that the target queue rejects', async () => {
     await other.admin.limit('enqueue', { rate: { capacity: 1, perSecond: 0.001 } });
     for (const id of ['1', '2']) await queue.enqueue({ id, payload: id });
