@@ -5,7 +5,7 @@
 import { OperationalError, reasonOf } from '../../base/errors.js';
 import { checkIdentifier } from './job.js';
 import { JsonText } from './json-text.js';
-import type { JobQueue } from './queue.js';
+import { ENQUEUE_COPY, type JobQueue } from './queue.js';
 import { GET_ALL, type JobInfo, type JobOutline } from './queue-view.js';
 
 const BATCH_JOBS_MAX = 500;
@@ -30,29 +30,21 @@ export async function moveJobs(
   for (let at = 0; at < ids.length; at += BATCH_JOBS_MAX) {
     const page = ids.slice(at, at + BATCH_JOBS_MAX).map((id) => checkIdentifier('id', id));
     for (const batch of splitBySize(await from.admin.outlines(page))) {
-      const [awaited, jobs, namesakes] = await Promise.all([
-        from.admin.areAwaited(batch),
-        from.admin[GET_ALL](batch),
-        to.admin[GET_ALL](batch),
-      ]);
-      const skipped = new Set(batch.filter((_, i) => awaited[i]));
-      const inTarget = new Map(namesakes.map((job) => [job.id, job]));
-      const movable = jobs.filter(
-        (job) => !skipped.has(job.id) && canMove(job) && hasRoom(job, inTarget.get(job.id)),
-      );
+      const awaited = await from.admin.areAwaited(idsOf(batch));
+      const movable = batch.filter(({ place }, i) => place !== 'leased' && !awaited[i]);
       for (const id of await moveBatch(from, to, movable)) moved.add(id);
     }
   }
   return ids.map((id) => moved.has(id));
 }
 
-/** Yields the ids of the jobs in batches, none of which is empty. */
-function* splitBySize(jobs: readonly JobOutline[]): Generator<string[]> {
-  let batch: string[] = [];
+/** Yields the jobs in batches, none of which is empty. */
+function* splitBySize(jobs: readonly JobOutline[]): Generator<JobOutline[]> {
+  let batch: JobOutline[] = [];
   let bytes = 0;
-  for (const { id, size, parts } of jobs) {
-    batch.push(id);
-    bytes += size + (parts > 0 ? PART_BYTES : 0);
+  for (const job of jobs) {
+    batch.push(job);
+    bytes += job.size + (job.parts > 0 ? PART_BYTES : 0);
     if (bytes < BATCH_BYTES_MAX) continue;
     yield batch;
     batch = [];
@@ -67,55 +59,65 @@ function canMove(job: JobInfo): boolean {
   return !job.keepsResult && job.children === 0;
 }
 
-/** The target ignores a job whose id it has. That is right only for the copy of an earlier move. */
-function hasRoom(job: JobInfo, namesake: JobInfo | undefined): boolean {
-  if (namesake === undefined) return true;
-  return namesake.place !== 'dead' && contentOf(namesake) === contentOf(job);
+function isWaiting({ place }: JobOutline): boolean {
+  return place === 'ready' || place === 'delayed';
 }
 
-function contentOf({ payloadText, headers, parts }: JobInfo): string {
-  return JSON.stringify([payloadText, headers, parts]);
+function idsOf(jobs: readonly JobOutline[]): string[] {
+  return jobs.map(({ id }) => id);
 }
 
 async function moveBatch(
   from: JobQueue,
   to: JobQueue,
-  jobs: readonly JobInfo[],
+  outlines: readonly JobOutline[],
 ): Promise<readonly string[]> {
-  const waiting = jobs.filter(({ place }) => place === 'ready' || place === 'delayed');
-  const held = await from.admin.hold(waiting.map(({ id }) => id));
+  const waiting = outlines.filter(isWaiting);
+  const held = await from.admin.hold(idsOf(waiting));
   // A worker leased these jobs before they could be held.
   const lost = new Set(waiting.filter((_, at) => held[at] !== true));
-  const ours = jobs.filter((job) => !lost.has(job));
+  const ours = outlines.filter((job) => !lost.has(job));
+  // Until a job is held, it can change, or finish and leave its id to another job.
+  const jobs = new Map((await from.admin[GET_ALL](idsOf(ours))).map((job) => [job.id, job]));
   const now = await from.admin.now();
-  const added = await Promise.allSettled(ours.map((job) => copyJob(to, from, job, now)));
-  const sent = ours.filter((_, at) => added[at]?.status === 'fulfilled');
-  // Another job may have taken an id since the check in moveJobs().
-  const inTarget = await to.admin[GET_ALL](sent.map(({ id }) => id));
-  const contents = new Map(inTarget.map((job) => [job.id, contentOf(job)]));
-  const done = sent
-    .filter((job) => !contents.has(job.id) || contents.get(job.id) === contentOf(job))
-    .map(({ id }) => id);
+  const results = await Promise.allSettled(
+    ours.map(({ id, place, at }) => {
+      const job = jobs.get(id);
+      const delayMs = place === 'delayed' ? Math.max(0, (at ?? 0) - now) : 0;
+      return job !== undefined && canMove(job) && copyJob(to, from, job, delayMs);
+    }),
+  );
+  const outcomes = results.map((each) => (each.status === 'fulfilled' ? each.value : 'failed'));
+  const done = idsOf(ours.filter((_, at) => outcomes[at] === true));
   await from.admin.remove(done);
-  if (done.length === ours.length) return done;
-  const left = ours.filter(({ id }) => !done.includes(id));
+  const skipped = ours.filter((job, at) => outcomes[at] === false && isWaiting(job));
+  // Unlike a release, this restores the job's delay and its position in the queue.
+  await Promise.all(skipped.map(({ id, at }) => from.change(id, { runAt: at ?? 0 })));
+  const failure = results.find((each) => each.status === 'rejected');
+  if (failure === undefined) return done;
+  const left = ours.filter((_, at) => outcomes[at] === 'failed');
   // Delayed jobs stay held, because releasing them would run them too early.
-  const early = left.filter(({ place }) => place === 'ready').map(({ id }) => id);
-  await from.admin.release(early);
-  const failure = added.find((each) => each.status === 'rejected');
-  const reason = failure ? reasonOf(failure.reason) : `other jobs took their ids in ${to.name}`;
+  await from.admin.release(idsOf(left.filter(({ place }) => place === 'ready')));
   const many = left.length === 1 ? '1 job stays' : `${left.length} jobs stay`;
   const stay = `${many} in ${from.name}, delayed ones on hold`;
-  throw new OperationalError('E_JOB', `${reason}; ${stay}`);
+  throw new OperationalError('E_JOB', `${reasonOf(failure.reason)}; ${stay}`);
 }
 
-async function copyJob(to: JobQueue, from: JobQueue, job: JobInfo, now: number): Promise<void> {
-  const { id, payloadText, headers, priority, group, attempts, parts, place, at } = job;
+/** True if the target has the job, from this move or an earlier one. False if its id is taken. */
+async function copyJob(
+  to: JobQueue,
+  from: JobQueue,
+  job: JobInfo,
+  delayMs: number,
+): Promise<boolean> {
+  const { id, payloadText, headers, priority, group, attempts, parts } = job;
   for (let part = 0; part < parts; part += 1) {
     const bytes = await from.parts.get(id, part);
-    if (bytes !== null) await to.parts.put(id, part, bytes, PART_TTL_MS);
+    if (bytes === null) continue;
+    // put() does not overwrite the part of another job with this id.
+    await to.parts.put(id, part, bytes, PART_TTL_MS);
+    if (!(await to.parts.get(id, part))?.equals(bytes)) return false;
   }
-  const delayMs = place === 'delayed' ? Math.max(0, (at ?? 0) - now) : 0;
   const payload = new JsonText(payloadText);
-  await to.enqueue({ id, payload, headers, priority, group, attempts, parts, delayMs });
+  return to[ENQUEUE_COPY]({ id, payload, headers, priority, group, attempts, parts, delayMs });
 }

@@ -82,15 +82,14 @@ interface ProducerParts {
 export class JobProducer {
   readonly #parts: ProducerParts;
   readonly #batch: Batch<PreparedJob, string>;
+  readonly #copyBatch: Batch<PreparedJob, string>;
   #registration: Promise<void> | null = null;
 
   constructor(parts: ProducerParts) {
     this.#parts = parts;
-    this.#batch = new Batch(
-      parts.timing,
-      (jobs) => this.#send(jobs),
-      (job) => job.size,
-    );
+    const sizeOf = (job: PreparedJob): number => job.size;
+    this.#batch = new Batch(parts.timing, (jobs) => this.#send(jobs), sizeOf);
+    this.#copyBatch = new Batch(parts.timing, (jobs) => this.#send(jobs, 'copies'), sizeOf);
   }
 
   async enqueue(job: NewJob, { signal, evenIfFull }: AddOptions = {}): Promise<string> {
@@ -100,8 +99,16 @@ export class JobProducer {
     const adding =
       jobs.length === 1 && !evenIfFull
         ? this.#batch.add(own)
-        : this.#send(jobs, { isAtomic: true, evenIfFull }).then(([first]) => first!);
+        : this.#send(jobs, 'all', evenIfFull).then(([first]) => first!);
     return this.#parseReply(own, await unlessAborted(adding, signal));
+  }
+
+  async enqueueCopy(job: NewJob): Promise<boolean> {
+    const [own] = this.#prepare(job) as [PreparedJob];
+    const reply = await this.#copyBatch.add(own);
+    if (reply === '-') return false;
+    this.#parseReply(own, reply);
+    return true;
   }
 
   async enqueueAll(jobs: readonly NewJob[], options: AddOptions): Promise<string[]> {
@@ -130,7 +137,7 @@ export class JobProducer {
     { signal, evenIfFull }: AddOptions,
     outcomes: EnqueueOutcome[],
   ): Promise<void> {
-    const adding = this.#send(step.flat(), { isAtomic: true, evenIfFull });
+    const adding = this.#send(step.flat(), 'all', evenIfFull);
     const words = await unlessAborted(adding, signal).catch((error: unknown) => {
       const state = isStoreFull(error) ? 'not-added' : 'unknown';
       outcomes.push(...step.map((family) => outcomeOf(family, state)));
@@ -180,19 +187,17 @@ export class JobProducer {
     throw new EnqueueLimitedError(this.#parts.name, Number(reply.slice(1)));
   }
 
-  /** With `isAtomic`, either all jobs are added or none. */
+  /** lua/enqueue.lua describes the modes. */
   async #send(
     jobs: readonly PreparedJob[],
-    {
-      isAtomic = false,
-      evenIfFull = false,
-    }: { isAtomic?: boolean; evenIfFull?: boolean | undefined } = {},
+    mode?: 'all' | 'copies',
+    evenIfFull = false,
   ): Promise<string[]> {
     const { steps, options, wakeWorker } = this.#parts;
     // Register the queue first, so that every queue with jobs is listed.
     await (evenIfFull ? this.register(true) : this.registerOnce());
     const args = [options.idempotencyMs, ...jobs.flatMap((job) => job.args)];
-    if (isAtomic) args.push('all');
+    if (mode !== undefined) args.push(mode);
     const keys = jobs.flatMap((job) => keysOfNewJob(this.#parts.keys, job));
     // If a worker in this process is idle, the same script call leases the job to it.
     const isTaken = !evenIfFull && jobs.some(({ isReady }) => isReady) && wakeWorker();

@@ -119,6 +119,8 @@ export interface Failure<Payload = unknown> {
 /** The property of a queue that returns its QueueCalls. It is not part of the public API. */
 export const VIA = Symbol('via');
 
+export const ENQUEUE_COPY = Symbol('enqueueCopy');
+
 /** The calls of a queue, sent through another view of its store, with other deadlines. */
 export interface QueueCalls {
   enqueue(job: NewJob): Promise<string>;
@@ -525,6 +527,11 @@ export class JobQueue<Payload = unknown, Result = unknown> {
     this.#wakeUps.close();
     this.#results.close();
     this.events.close();
+  }
+
+  /** Adds a moved job. False if a different job has its id. Not part of the public API. */
+  [ENQUEUE_COPY](job: NewJob<Payload>): Promise<boolean> {
+    return this.#producer.enqueueCopy(job);
   }
 
   /** Batches are timed by `timing`, by default per turn. */

@@ -1,10 +1,12 @@
 --- Adds jobs. Each parent is followed by its descendants, which are skipped unless it is new.
 ---
 --- KEYS  the keys of each job (adding.lua)
---- ARGV  TTL of idempotency keys in ms, the arguments of each job, an optional all-or-nothing flag
+--- ARGV  TTL of idempotency keys in ms, the arguments of each job, and an optional mode: `all` adds
+---       all jobs or none, and `copies` adds the jobs of a move (../move.ts)
 ---
 --- Returns a word per job, followed by `new` if this step created the queue:
 ---   +      the job is in the queue
+---   -      with `copies`, a different job has this id
 ---   <id>   the job with this id has the same idempotency key
 ---   !<ms>  the rate limit is exceeded; retry after this time
 ---   ?      a part of the job is missing
@@ -13,7 +15,7 @@
 local idempotencyTtlMs = ARGV[2]
 local FIRST_JOB = 3
 local count = math.floor((#ARGV - FIRST_JOB + 1) / JOB_ARGS)
-local isAllOrNothing = ARGV[FIRST_JOB + count * JOB_ARGS]
+local mode = ARGV[FIRST_JOB + count * JOB_ARGS]
 local ids, firstKeys, idempotencyKeys, jobLinks, key = {}, {}, {}, {}, FIRST_KEY
 local jobAt = FIRST_JOB
 for i = 1, count do
@@ -31,7 +33,7 @@ local limit
 limit, listened, paused = unpack(call('HMGET', SETTINGS, 'limit: enqueue', 'listened', 'paused'))
 local free, again = room(' enqueue', limit, 0, count)
 -- A full token bucket admits the whole batch, even one above its capacity.
-if isAllOrNothing and free < count then
+if mode == 'all' and free < count then
   free = spending[' enqueue'] and spending[' enqueue'][1] <= now and count or 0
 end
 local seq = call('INCRBY', SEQ, count) - count
@@ -46,6 +48,8 @@ for i, state in ipairs(call('HMGET', STATE, unpack(ids))) do
   local parent = link and match(link, '^%d %d+ %S+ (.+)$')
   if known then
     reply[i] = known
+  elseif state and mode == 'copies' then
+    --- include namesake
   elseif state or fresh[id] or parent and not isNew[parent] then
     reply[i] = '+'
     if not parent then duplicates[#duplicates + 1] = id end

@@ -91,15 +91,76 @@ describe.each(SERVERS)('an operator on %s', (_, start) => {
     expect(await queue.admin.get('copied')).toBeNull();
   });
 
-  it('keeps a job whose id is taken in the target during the move', async () => {
+  /** Runs `before` and `after` around the next call of the enqueue script. */
+  function aroundEnqueue(before: () => Promise<unknown>, after: () => Promise<unknown>): void {
+    const run = store.script.bind(store);
+    const spy = vi.spyOn(store, 'script').mockImplementation(async (...args) => {
+      if (args[0].name !== 'jobs_enqueue') return run(...args);
+      spy.mockRestore();
+      await before();
+      const reply = await run(...args);
+      await after();
+      return reply;
+    });
+    onTestFinished(() => spy.mockRestore());
+  }
+
+  it('keeps a job whose id another job takes and gives up during the move', async () => {
     await queue.enqueue({ id: 'late', payload: 'mine' });
+    aroundEnqueue(
+      () => other.enqueue({ id: 'late', payload: 'theirs' }),
+      async () => other.ack((await other.lease())[0]!),
+    );
+    expect(await moveJobs(queue, other, ['late'])).toEqual([false]);
+    expect(await queue.admin.get('late')).toMatchObject({ place: 'ready', payload: 'mine' });
+  });
+
+  it.each([10, 5_000])('finishes an interrupted move of a job of %i bytes', async (size) => {
+    const job = { id: 'one', payload: 'x'.repeat(size), headers: { at: '1' }, parts: 1 };
+    await queue.parts.put('one', 0, Buffer.from('part'), 60_000);
+    await queue.enqueue(job);
+    vi.spyOn(queue.admin, 'remove').mockRejectedValueOnce(new Error('interrupted'));
+    await expect(moveJobs(queue, other, ['one'])).rejects.toThrow('interrupted');
+    expect(await queue.admin.get('one')).toMatchObject({ place: 'held' });
+    expect(await moveJobs(queue, other, ['one'])).toEqual([true]);
+    expect(await queue.admin.get('one')).toBeNull();
+    expect(await other.admin.get('one')).toMatchObject(job);
+    expect(await other.parts.get('one', 0)).toEqual(Buffer.from('part'));
+    expect((await other.admin.stats()).totals.enqueued).toBe(1);
+  });
+
+  it('leaves the order and delay of jobs whose ids are taken, and no parts in the target', async () => {
+    await queue.parts.put('later', 0, Buffer.from('part'), 60_000);
+    await queue.enqueue({ id: 'later', payload: 1, parts: 1, delayMs: 60_000 });
+    for (const id of ['first', 'second']) await queue.enqueue({ id, payload: 1 });
+    await other.enqueue({ id: 'first', payload: 1 });
+    await other.nack((await other.lease())[0]!, { reason: 'failed', dead: true });
+    await other.enqueue({ id: 'later', payload: 1 });
+    expect(await moveJobs(queue, other, ['first', 'later'])).toEqual([false, false]);
+    expect(await queue.admin.ids('ready', {})).toEqual(['first', 'second']);
+    expect(await queue.admin.get('later')).toMatchObject({ place: 'delayed', at: START + 60_000 });
+    expect(await other.parts.get('later', 0)).toBeNull();
+  });
+
+  it('keeps a job that differs from the job in the target only in a part', async () => {
+    for (const each of [queue, other]) {
+      await each.parts.put('one', 0, Buffer.from(each.name), 60_000);
+      await each.enqueue({ id: 'one', payload: 1, parts: 1 });
+    }
+    expect(await moveJobs(queue, other, ['one'])).toEqual([false]);
+    expect(await queue.parts.get('one', 0)).toEqual(Buffer.from('a'));
+    expect(await other.parts.get('one', 0)).toEqual(Buffer.from('b'));
+  });
+
+  it('moves the payload that a job has when it is held', async () => {
+    await queue.enqueue({ id: 'one', payload: 'old' });
     const hold = queue.admin.hold.bind(queue.admin);
     queue.admin.hold = async (ids) => {
-      await other.enqueue({ id: 'late', payload: 'theirs' });
+      await queue.change('one', { payload: 'new' });
       return hold(ids);
     };
-    await expect(moveJobs(queue, other, ['late'])).rejects.toThrow('1 job stays in a');
-    expect(await queue.admin.get('late')).toMatchObject({ place: 'ready', payload: 'mine' });
+    expect(await moveJobs(queue, other, ['one'])).toEqual([true]);
+    expect(await other.admin.get('one')).toMatchObject({ payload: 'new' });
   });
 
   it('keeps jobs that the target queue rejects', async () => {
