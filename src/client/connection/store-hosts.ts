@@ -3,6 +3,7 @@
 
 import { Resolver } from 'node:dns/promises';
 import { reasonOf } from '../../base/errors.js';
+import { singleFlight } from '../../base/single-flight.js';
 import type { Logger } from '../../observe/logger.js';
 import type { Clock } from '../../platform/clock.js';
 import { TIMES } from '../calls/times.js';
@@ -64,7 +65,6 @@ export class StoreHosts {
   readonly #address: StoreAddress;
   readonly #lookup: (() => Promise<StoreHost[]>) | null;
   readonly #log: Logger;
-  #pendingRefresh: Promise<void> | null = null;
   #lastFailure = '';
 
   /** `lookup` is null for a static list. */
@@ -85,12 +85,7 @@ export class StoreHosts {
   }
 
   /** Keeps the previous hosts if the lookup fails. Concurrent calls share one lookup. */
-  async refresh(): Promise<void> {
-    this.#pendingRefresh ??= this.#refresh().finally(() => {
-      this.#pendingRefresh = null;
-    });
-    await this.#pendingRefresh;
-  }
+  readonly refresh = singleFlight(() => this.#refresh());
 
   async #refresh(): Promise<void> {
     if (this.#lookup === null) return;

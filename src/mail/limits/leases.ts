@@ -2,6 +2,7 @@
 // node's entries expire. A renewal also restores entries that expired during a store outage.
 
 import { reasonOf } from '../../base/errors.js';
+import { singleFlight } from '../../base/single-flight.js';
 import type { LimitSteps } from '../../client/limits/limit-steps.js';
 import type { LimitUnit } from '../../client/limits/rule.js';
 import type { Logger } from '../../observe/logger.js';
@@ -18,7 +19,6 @@ export class Leases {
   readonly #membersByKey = new Map<string, Set<string>>();
   readonly #clock: Clock;
   #timer: Timer | null = null;
-  #isRenewing = false;
 
   /** `remove` deletes an entry from the store. */
   constructor(steps: LimitSteps, remove: (unit: LimitUnit) => void, clock: Clock, log: Logger) {
@@ -62,15 +62,12 @@ export class Leases {
       for (const member of members) this.hold({ key: nameOf(key), member });
   }
 
-  async #renewAll(): Promise<void> {
-    if (this.#isRenewing) return;
-    this.#isRenewing = true;
+  readonly #renewAll = singleFlight(() => {
     const units = [...this.#membersByKey].flatMap(([key, members]) =>
       [...members].map((member) => ({ key, member })),
     );
-    await this.renew(units);
-    this.#isRenewing = false;
-  }
+    return this.renew(units);
+  });
 
   /** Writes the entries of those units that are held. Never rejects. */
   async renew(units: readonly LimitUnit[]): Promise<void> {

@@ -1,6 +1,7 @@
 // A node's cache of limit overrides. It stays in use while the store is unavailable.
 
 import { reasonOf } from '../../base/errors.js';
+import { singleFlight } from '../../base/single-flight.js';
 import type { Logger } from '../../observe/logger.js';
 import type { Clock, Timer } from '../../platform/clock.js';
 import type { Override } from '../list-types.js';
@@ -20,7 +21,6 @@ export class OverrideCache {
   #overrides: readonly Override[] = [];
   /** Keyed by object identity, so a configuration reload rebuilds the tables. */
   #tableByLimit = new WeakMap<Limit, OverrideTable>();
-  #pendingRefresh: Promise<void> | null = null;
 
   /** `onPoll` lets another poll share this one's wake-up and its round trip to the store. */
   constructor(store: OverrideStore, clock: Clock, log: Logger, onPoll?: () => void) {
@@ -44,12 +44,7 @@ export class OverrideCache {
   }
 
   /** Reloads the overrides if their version has changed. Never rejects. */
-  refresh(): Promise<void> {
-    this.#pendingRefresh ??= this.#load().finally(() => {
-      this.#pendingRefresh = null;
-    });
-    return this.#pendingRefresh;
-  }
+  readonly refresh = singleFlight(() => this.#load());
 
   /** The limit for a client address, user or domain; null: unlimited. */
   limitFor(row: Limit, who: string): Limit | null {

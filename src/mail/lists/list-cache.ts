@@ -3,6 +3,7 @@
 
 import { createPrivateKey } from 'node:crypto';
 import { reasonOf } from '../../base/errors.js';
+import { singleFlight } from '../../base/single-flight.js';
 import { StoreUnavailableError } from '../../client/connection/store.js';
 import type { Logger } from '../../observe/logger.js';
 import type { DkimKey, StoredDkimKeys } from '../message/dkim.js';
@@ -32,7 +33,6 @@ export class ListCache implements StoredDkimKeys {
   readonly #onChange: () => void;
   readonly #parsedKeys = new WeakMap<DomainRecord, readonly DkimKey[]>();
   #loaded: { readonly from: SealedStore; readonly version: string } | null = null;
-  #pendingRefresh: Promise<void> | null = null;
 
   constructor(store: SealedStore, log: Logger, onChange: () => void) {
     this.store = store;
@@ -57,20 +57,15 @@ export class ListCache implements StoredDkimKeys {
   }
 
   /** Never rejects. */
-  refresh(): Promise<void> {
-    this.#pendingRefresh ??= this.#load(this.store)
-      .then(() => this.store.noteLost([...this.#logins.lostFields, ...this.#domains.lostFields]))
-      .then(
-        () => this.#setError(''),
-        (error: unknown) => {
-          if (!(error instanceof StoreUnavailableError)) this.#setError(reasonOf(error));
-        },
-      )
-      .finally(() => {
-        this.#pendingRefresh = null;
-      });
-    return this.#pendingRefresh;
-  }
+  readonly refresh = singleFlight(async () => {
+    try {
+      await this.#load(this.store);
+      await this.store.noteLost([...this.#logins.lostFields, ...this.#domains.lostFields]);
+      this.#setError('');
+    } catch (error) {
+      if (!(error instanceof StoreUnavailableError)) this.#setError(reasonOf(error));
+    }
+  });
 
   async ensureLoaded(): Promise<void> {
     if (!this.isLoaded) await this.refresh();

@@ -2,6 +2,7 @@
 // direct clients finish their transactions, and releases the node's leases.
 
 import { reasonOf } from '../../base/errors.js';
+import { singleFlight } from '../../base/single-flight.js';
 import type { WantedState } from '../../client/coordination/cluster.js';
 import type { NodeState } from '../../client/coordination/view.js';
 import type { Logger } from '../../observe/logger.js';
@@ -44,7 +45,7 @@ export class MaintenanceMode {
   #worker: DeliveryWorker | null = null;
   /** Workers that a reload has replaced, and that are finishing their deliveries. */
   readonly #retiredWorkers = new Set<DeliveryWorker>();
-  #transition: Promise<void> | null = null;
+  readonly #transition = singleFlight(() => this.#moveToTargetState());
   #isShuttingDown = false;
 
   constructor(options: MaintenanceOptions) {
@@ -91,10 +92,7 @@ export class MaintenanceMode {
   /** Resolves when the transition has completed or failed. */
   want(state: WantedState): Promise<void> {
     this.#targetState = state;
-    this.#transition ??= this.#moveToTargetState().finally(() => {
-      this.#transition = null;
-    });
-    return this.#transition;
+    return this.#transition();
   }
 
   /** Drains the node permanently, for shutdown. */

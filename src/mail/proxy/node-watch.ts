@@ -2,6 +2,7 @@
 // known nodes.
 
 import { reasonOf } from '../../base/errors.js';
+import { singleFlight } from '../../base/single-flight.js';
 import type { StoreCalls } from '../../client/connection/call-policy.js';
 import { StoreUnavailableError } from '../../client/connection/store.js';
 import { lookAtCluster } from '../../client/coordination/cluster.js';
@@ -26,7 +27,6 @@ export interface NodeWatchOptions {
 export class NodeWatch {
   readonly #options: NodeWatchOptions;
   #timer: Timer | null = null;
-  #isPolling = false;
 
   constructor(options: NodeWatchOptions) {
     this.#options = options;
@@ -42,13 +42,10 @@ export class NodeWatch {
     this.#timer?.cancel();
   }
 
-  async #poll(): Promise<void> {
-    if (this.#isPolling) return;
-    this.#isPolling = true;
+  readonly #poll = singleFlight(async () => {
     await this.#readRegistry();
     await Promise.all(this.#options.pool.nodes.map((node) => this.#checkHealth(node)));
-    this.#isPolling = false;
-  }
+  });
 
   async #readRegistry(): Promise<void> {
     const { store, namespace, key, pool, log } = this.#options;
