@@ -24,12 +24,12 @@ import { listenStatus } from '../../service/endpoints.js';
 import { logReload } from '../../service/reload.js';
 import { fileLoginDigests } from '../access/file-logins.js';
 import { mailKeys } from '../keys.js';
+import { SharedKey } from '../lists/shared-key.js';
 import { nodesWithoutPools } from '../queue/destination-status.js';
 import { QueueControl } from '../queue/queue-control.js';
 import { SmtpCallbacks } from '../receive/adapter/callbacks.js';
 import { SmtpListener } from '../receive/adapter/listener.js';
 import type { CustomServerOptions } from '../receive/adapter/program-options.js';
-import { ProxyKey } from '../receive/adapter/proxy-link.js';
 import { ProxyPort } from '../receive/adapter/proxy-port.js';
 import { commonSettingDigests } from '../settings/common-settings.js';
 import { planMailReload } from '../settings/reload.js';
@@ -116,7 +116,7 @@ export class SmtpNode {
       log,
     });
     this.#proxyPort = new ProxyPort({
-      key: new ProxyKey(calls.advisory, mailKeys(config.namespace)),
+      key: new SharedKey(calls.advisory, mailKeys(config.namespace).proxyKey),
       clock,
       unready: () => this.#notReadyReasons(),
       accept: (socket, client) => this.#servers.serveProxied(socket, client),
@@ -267,7 +267,7 @@ export class SmtpNode {
   async #listenForProxies(): Promise<void> {
     const { smtpHost: host, proxyPort: port } = this.#config;
     await listenOrExplain(withIpv4Fallback(host, port), 'helios-proxy', (at) =>
-      this.#proxyPort.listen(at.host, at.port),
+      this.#proxyPort.listen(at),
     );
   }
 

@@ -3,19 +3,14 @@
 import { reasonOf } from '../../base/errors.js';
 import type { Clock } from '../../platform/clock.js';
 import { systemEntropy } from '../../platform/entropy.js';
-import type { ProxyKey } from '../receive/adapter/proxy-link.js';
+import type { SharedKey } from '../lists/shared-key.js';
 import type { ProxiedClient } from '../receive/proxied-session.js';
-import { NodeLink, type NodeLinkOptions } from './node-link.js';
+import { type GreetedLink, NodeLink, type NodeLinkOptions } from './node-link.js';
 import type { NodePool, ProxyNode } from './node-pool.js';
-import { isLeaving, type NodeReply } from './reply.js';
-
-export interface GreetedLink {
-  readonly link: NodeLink;
-  readonly greeting: NodeReply;
-}
+import { isLeaving } from './reply.js';
 
 export interface ConnectorOptions {
-  readonly key: Pick<ProxyKey, 'bytes'>;
+  readonly key: Pick<SharedKey, 'bytes'>;
   readonly pool: NodePool;
   readonly clock: Clock;
   readonly connectTimeoutMs: number;

@@ -6,10 +6,11 @@ import { OperationalError, reasonOf } from '../../base/errors.js';
 import type { Logger } from '../../observe/logger.js';
 import type { Clock } from '../../platform/clock.js';
 import type { Origin } from '../receive/adapter/proxy-header.js';
+import type { ProxiedClient } from '../receive/proxied-session.js';
 import type { Purpose } from '../settings/ports.js';
 import type { Affinity } from './affinity.js';
 import type { NodeConnector } from './connector.js';
-import { LinkLostError, type NodeLink } from './node-link.js';
+import { type GreetedLink, LinkLostError, type NodeLink } from './node-link.js';
 import type { NodePool, ProxyNode } from './node-pool.js';
 import { ReplayState } from './replay-state.js';
 import { isLeaving, type NodeReply, replyOf } from './reply.js';
@@ -176,7 +177,7 @@ export class Conversation {
   }
 
   /** Picks a node and replays the session on it. */
-  async #connect(): Promise<{ readonly link: NodeLink; readonly greeting: NodeReply }> {
+  async #connect(): Promise<GreetedLink> {
     const { pool, affinity, clock, waitTimeoutMs } = this.#options;
     const { address } = this.#client;
     this.#plainLink?.close();
@@ -204,9 +205,9 @@ export class Conversation {
   }
 
   /** Returns the link, or the reason why the node cannot take the session. */
-  async #tryNode(node: ProxyNode): Promise<{ link: NodeLink; greeting: NodeReply } | string> {
+  async #tryNode(node: ProxyNode): Promise<GreetedLink | string> {
     const { pool, connector, onMove } = this.#options;
-    let opened: Awaited<ReturnType<NodeConnector['open']>>;
+    let opened: GreetedLink;
     try {
       opened = await connector.open(node, this.#nextHandshake());
     } catch (error) {
@@ -233,11 +234,13 @@ export class Conversation {
     return opened;
   }
 
-  #nextHandshake(): Parameters<NodeConnector['open']>[1] {
+  #nextHandshake(): ProxiedClient {
     const { tls, named, loginAt, messages, envelope } = this.#replay;
     const connection = this.#linkCounter;
     this.#linkCounter += 1;
-    const facts = {
+    return {
+      session: this.#sessionId,
+      ...this.#client,
       tls,
       user: named.user,
       account: named.account,
@@ -246,11 +249,6 @@ export class Conversation {
       repeated: envelope.length,
       connection,
       isCheck: false,
-    };
-    return {
-      session: this.#sessionId,
-      ...this.#client,
-      ...facts,
       isCounted: this.#isGreeted || this.#isHealthCheck,
     };
   }

@@ -2,12 +2,11 @@
 
 import { createServer, type Server, type Socket } from 'node:net';
 import type { SecureContext } from 'node:tls';
-import type { Logger } from '../../observe/logger.js';
-import type { Clock } from '../../platform/clock.js';
 import { pause } from '../../platform/deadline.js';
 import { limitClients } from '../../platform/descriptors.js';
 import { systemEntropy } from '../../platform/entropy.js';
-import { LISTEN_BACKLOG, listenOrExplain, withIpv4Fallback } from '../../platform/listen.js';
+import { listenOrExplain, withIpv4Fallback } from '../../platform/listen.js';
+import { listenOn } from '../../platform/net.js';
 import { Balancers } from '../address/balancers.js';
 import { type MailPort, overloadReply, type Purpose } from '../settings/ports.js';
 import { ClientConnection } from './client-connection.js';
@@ -19,15 +18,13 @@ import type { ProxyConfig } from './settings.js';
 export interface ProxyListenerOptions extends ConversationOptions {
   readonly config: ProxyConfig;
   readonly tls: SecureContext | null;
-  readonly clock: Clock;
-  readonly log: Logger;
 }
 
 const POLL_MS = 25;
 
 export class ProxyListener {
   readonly #options: ProxyListenerOptions;
-  readonly #ports: readonly (MailPort & { readonly server: Server })[];
+  readonly #ports: readonly { readonly server: Server; readonly purpose: Purpose; port: number }[];
   readonly #sessions = new Set<ClientSession>();
   readonly #balancers: Balancers;
   /** The TLS context for new sessions. */
@@ -49,12 +46,9 @@ export class ProxyListener {
     for (const { server, purpose } of this.#ports) limitClients(server, overloadReply(purpose), 2);
   }
 
+  /** After listen(), these have the numbers that were bound. */
   get ports(): readonly MailPort[] {
-    return this.#ports.map(({ server, purpose }) => {
-      const address = server.address();
-      const port = typeof address === 'object' && address !== null ? address.port : 0;
-      return { port, purpose };
-    });
+    return this.#ports;
   }
 
   /** The number of open client sessions. */
@@ -64,10 +58,14 @@ export class ProxyListener {
 
   /** Rejects with E_LISTEN. */
   async listen(): Promise<void> {
-    const { smtpHost: host } = this.#options.config;
+    const { config, log } = this.#options;
     try {
-      for (const { server, port } of this.#ports) {
-        await listenOrExplain(withIpv4Fallback(host, port), 'SMTP', (at) => this.#bind(server, at));
+      for (const one of this.#ports) {
+        const address = withIpv4Fallback(config.smtpHost, one.port);
+        one.port = (await listenOrExplain(address, 'SMTP', (at) => listenOn(one.server, at))).port;
+        one.server.on('error', ({ message: reason }) =>
+          log.warn('The SMTP port failed', { reason }),
+        );
       }
     } catch (error) {
       for (const { server } of this.#ports) server.close();
@@ -85,19 +83,6 @@ export class ProxyListener {
     for (const session of this.#sessions) session.abort();
   }
 
-  #bind(server: Server, at: { host: string; port: number }): Promise<void> {
-    return new Promise((resolve, reject) => {
-      server.once('error', reject);
-      server.listen({ ...at, backlog: LISTEN_BACKLOG }, () => {
-        server.off('error', reject);
-        server.on('error', ({ message }) => {
-          this.#options.log.warn('The SMTP port failed', { reason: message });
-        });
-        resolve();
-      });
-    });
-  }
-
   async #serve(socket: Socket, purpose: Purpose): Promise<void> {
     const { config, clock, log } = this.#options;
     if (this.#sessions.size >= config.maxClients) {
@@ -113,7 +98,7 @@ export class ProxyListener {
     const conversation = new Conversation(systemEntropy.uuid(), this.#options);
     const client = new ClientConnection(socket, clock, idleTimeoutMs, () => conversation.close());
     const isCrowded = (): boolean => this.#sessions.size > config.maxClients / 2;
-    const parts = {
+    const session = new ClientSession({
       client,
       remote,
       isBalancer,
@@ -124,8 +109,7 @@ export class ProxyListener {
       isCrowded,
       clock,
       log,
-    };
-    const session = new ClientSession(parts);
+    });
     this.#sessions.add(session);
     await session.run();
     this.#sessions.delete(session);

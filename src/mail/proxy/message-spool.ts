@@ -15,10 +15,6 @@ export class MessageSpool {
   #size = 0;
   #file: FileHandle | null = null;
 
-  get size(): number {
-    return this.#size;
-  }
-
   /** Rejects with the system error if the spool file cannot be written. */
   async add(bytes: Buffer): Promise<void> {
     this.#chunks.push(bytes);

@@ -33,6 +33,11 @@ export class LinkLostError extends OperationalError {
   }
 }
 
+export interface GreetedLink {
+  readonly link: NodeLink;
+  readonly greeting: NodeReply;
+}
+
 interface ReplyWaiter {
   readonly done: (reply: NodeReply | null) => void;
   readonly fail: (error: LinkLostError) => void;
@@ -65,10 +70,7 @@ export class NodeLink {
   }
 
   /** Connects on behalf of a client, and resolves with the greeting. */
-  static async open(
-    options: NodeLinkOptions,
-    hello: ProxiedClient,
-  ): Promise<{ readonly link: NodeLink; readonly greeting: NodeReply }> {
+  static async open(options: NodeLinkOptions, hello: ProxiedClient): Promise<GreetedLink> {
     const link = new NodeLink(options);
     link.#socket.write(`${JSON.stringify(hello)}\n`);
     return { link, greeting: await link.#nextReply(options.connectMs) };

@@ -9,14 +9,14 @@ import { lookAtCluster } from '../../client/coordination/cluster.js';
 import type { ClusterNode } from '../../client/coordination/view.js';
 import type { Logger } from '../../observe/logger.js';
 import type { Clock, Timer } from '../../platform/clock.js';
-import type { ProxyKey } from '../receive/adapter/proxy-link.js';
+import type { SharedKey } from '../lists/shared-key.js';
 import type { NodeConnector } from './connector.js';
 import type { NodeFacts, NodePool, ProxyNode } from './node-pool.js';
 
 export interface NodeWatchOptions {
   readonly store: StoreCalls;
   readonly namespace: string;
-  readonly key: ProxyKey;
+  readonly key: SharedKey;
   readonly pool: NodePool;
   readonly connector: NodeConnector;
   readonly intervalMs: number;

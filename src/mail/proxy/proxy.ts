@@ -19,7 +19,7 @@ import {
 import { logReload } from '../../service/reload.js';
 import { json } from '../../service/response.js';
 import { mailKeys } from '../keys.js';
-import { ProxyKey } from '../receive/adapter/proxy-link.js';
+import { SharedKey } from '../lists/shared-key.js';
 import { openStore } from '../settings/open-store.js';
 import type { MailPort } from '../settings/ports.js';
 import { planStoreReload } from '../settings/store-reload.js';
@@ -72,7 +72,7 @@ export class SmtpProxy {
       whenDown: 'Store unavailable; using the last known SMTP nodes',
     });
     const store = this.#calls.advisory;
-    const key = new ProxyKey(store, mailKeys(config.namespace));
+    const key = new SharedKey(store, mailKeys(config.namespace).proxyKey);
     this.#pool = new NodePool({
       balance: config.balance,
       chooser: parts.chooser,

@@ -19,7 +19,7 @@ import { type HandshakeFailure, isTlsError, logFailedHandshake } from './handsha
 import { MailServer } from './mail-server.js';
 import { ProgramChecks } from './program-checks.js';
 import { type CustomServerOptions, customServerOptions } from './program-options.js';
-import { nameLogins } from './proxied-login.js';
+import { nameLogins } from './proxy-link.js';
 import { removeSampleKey } from './sample-key.js';
 
 export interface ListenerOptions {

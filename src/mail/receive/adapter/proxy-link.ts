@@ -1,11 +1,10 @@
 // The protocol between helios-proxy and a node. Both authenticate with TLS-PSK, using a key from
 // the store. The proxy sends a ProxiedClient as one line of JSON, followed by ordinary SMTP.
-// The node names the user at the end of its 235 reply, and the proxy removes that name.
+// The node names the user at the end of its 235 reply. The proxy removes that name, and carries it
+// to the next node. If a node names nobody, the proxy repeats the login on the next node.
 
 import type { ConnectionOptions } from 'node:tls';
-import type { StoreCalls } from '../../../client/connection/call-policy.js';
-import type { MailKeys } from '../../keys.js';
-import { SharedKey } from '../../lists/shared-key.js';
+import type { SMTPConnection } from 'smtp-server/lib/smtp-connection.js';
 import type { NamedLogin } from '../proxied-session.js';
 
 export const HELLO_BYTES_MAX = 4_096;
@@ -24,8 +23,17 @@ export const PROXY_TLS = {
 
 const LOGIN_SUFFIX = / login=([\w-]+)$/;
 
+/** Adds the user to the connection's 235 replies. */
+export function nameLogins(connection: SMTPConnection, current: () => NamedLogin | null): void {
+  const send = connection.send.bind(connection);
+  connection.send = (code, data, context) => {
+    const login = code === 235 ? current() : null;
+    send(code, login === null ? data : withLogin(String(data), login), context);
+  };
+}
+
 /** Appends the login to the text of a 235 reply, unless it would not fit into a handshake. */
-export function withLogin(text: string, { user, account }: NamedLogin): string {
+function withLogin(text: string, { user, account }: NamedLogin): string {
   const json = Buffer.from(JSON.stringify({ user, account }));
   return json.length > HELLO_BYTES_MAX / 2 ? text : `${text} login=${json.toString('base64url')}`;
 }
@@ -36,11 +44,4 @@ export function splitLogin(line: string): { text: string; login: NamedLogin | nu
   if (match === null) return { text: line, login: null };
   const login = JSON.parse(Buffer.from(match[1]!, 'base64url').toString()) as NamedLogin;
   return { text: line.slice(0, match.index), login };
-}
-
-/** The pre-shared key of all proxies and nodes that use one store. */
-export class ProxyKey extends SharedKey {
-  constructor(store: StoreCalls, keys: MailKeys) {
-    super(store, keys.proxyKey);
-  }
 }

@@ -7,12 +7,13 @@ import { StoreUnavailableError } from '../../../client/connection/store.js';
 import type { Logger } from '../../../observe/logger.js';
 import type { Clock, Timer } from '../../../platform/clock.js';
 import { limitClients } from '../../../platform/descriptors.js';
-import { LISTEN_BACKLOG } from '../../../platform/listen.js';
+import { listenOn, remoteAddressOf } from '../../../platform/net.js';
+import type { SharedKey } from '../../lists/shared-key.js';
 import type { ProxiedClient } from '../proxied-session.js';
-import { HELLO_BYTES_MAX, PROXY_IDENTITY, PROXY_TLS, type ProxyKey } from './proxy-link.js';
+import { HELLO_BYTES_MAX, PROXY_IDENTITY, PROXY_TLS } from './proxy-link.js';
 
 export interface ProxyPortOptions {
-  readonly key: ProxyKey;
+  readonly key: SharedKey;
   readonly clock: Clock;
   /** Reasons why the node is not ready; empty if it is. */
   readonly unready: () => readonly string[];
@@ -29,6 +30,8 @@ const INVALID_HANDSHAKE = 'Invalid handshake from a proxy; upgrade it if it is o
 const CHECK_DEFAULTS = { purpose: 'relay', account: '', loginAt: 0 } as const;
 
 export class ProxyPort {
+  /** 0 unless it is listening. */
+  port = 0;
   readonly #options: ProxyPortOptions;
   readonly #server: Server;
   #keyRefreshTimer: Timer | null = null;
@@ -51,24 +54,13 @@ export class ProxyPort {
     });
   }
 
-  get port(): number {
-    const address = this.#server.address();
-    return typeof address === 'object' && address !== null ? address.port : 0;
-  }
-
   /** Rejects with the system's error. */
-  listen(host: string, port: number): Promise<void> {
+  async listen(at: { host: string; port: number }): Promise<void> {
     this.#keyRefreshTimer = this.#options.clock.every(KEY_REFRESH_MS, () => void this.#readKey());
     void this.#readKey();
-    return new Promise((resolve, reject) => {
-      this.#server.once('error', reject);
-      this.#server.listen({ host, port, backlog: LISTEN_BACKLOG }, () => {
-        this.#server.off('error', reject);
-        this.#server.on('error', ({ message }) => {
-          this.#options.log.warn('Listener on proxy.port failed', { reason: message });
-        });
-        resolve();
-      });
+    this.port = (await listenOn(this.#server, at)).port;
+    this.#server.on('error', ({ message }) => {
+      this.#options.log.warn('Listener on proxy.port failed', { reason: message });
     });
   }
 
@@ -76,6 +68,7 @@ export class ProxyPort {
   close(): void {
     this.#keyRefreshTimer?.cancel();
     this.#server.close();
+    this.port = 0;
   }
 
   async #readKey(): Promise<void> {
@@ -87,7 +80,7 @@ export class ProxyPort {
   }
 
   #trackUnauthenticated(socket: Socket): void {
-    const name = remoteEndpointOf(socket);
+    const name = remoteAddressOf(socket);
     this.#unauthenticated.set(name, socket);
     socket.once('close', () => this.#unauthenticated.delete(name));
     const [oldest] = this.#unauthenticated.values();
@@ -96,7 +89,7 @@ export class ProxyPort {
 
   /** Reads the handshake line. The proxy sends nothing more until it gets the greeting. */
   #readHandshake(socket: TLSSocket): void {
-    this.#unauthenticated.delete(remoteEndpointOf(socket));
+    this.#unauthenticated.delete(remoteAddressOf(socket));
     let text = '';
     const read = (chunk: Buffer): void => {
       text += chunk.toString('latin1');
@@ -130,10 +123,6 @@ export class ProxyPort {
       socket.resume();
     }
   }
-}
-
-function remoteEndpointOf({ remoteAddress, remotePort }: Socket): string {
-  return `${remoteAddress} ${remotePort}`;
 }
 
 function parseHandshake(text: string): ProxiedClient | null {
