@@ -3,14 +3,14 @@
 //
 //   <ns>session:<id>       hash
 //   <ns>sessions           zset id -> expiry in ms
-// <ns>{cluster}:...      cluster membership (client/coordination)
+//   <ns>{cluster}:...      cluster membership (client/coordination)
 //   <ns>{cluster}:oauth:<id>  string, an encrypted OAuth refresh token
 //   <ns>{cluster}:lists:...   logins, sending domains and suppressions (list-keys.ts)
 //   <ns>{cluster}:reports:proxy-key  string, the key that seals report tokens
 //   <ns>{cluster}:reports  zset, the reports that have counted (reports/counted-reports.ts)
 //   <ns>{cluster}:reports:purged:<digest>  string, when a login was purged (reports/purge-times.ts)
 //   <ns>policy:{cluster}:...  the same for policy servers of Postfix
-// <ns>mta-sts:<domain>   string, a domain's cached MTA-STS policy
+//   <ns>mta-sts:<domain>   string, a domain's cached MTA-STS policy
 //   <ns>recipient:<address>  string, a cached result of recipient verification
 //   <ns>{l}:step:<caller>  string, the last rate limit step of a caller and its reply; under the
 //                          counters' prefix if the slot requires
@@ -37,22 +37,10 @@ export function limitStepPrefix(namespace: string, prefix: string, isCluster: bo
   return !isCluster || keySlot(apart) === keySlot(prefix) ? `${apart}step:` : `${prefix}_step:`;
 }
 
-export interface MailKeys {
-  readonly sessions: string;
-  readonly proxyKey: string;
-  readonly limitOverrides: string;
-  readonly reportKey: string;
-  readonly countedReports: string;
-  purgeTime(digest: string): string;
-  recipient(address: string): string;
-  refreshToken(id: string): string;
-  session(id: string): string;
-  stsPolicy(domain: string): string;
-  test(token: string): string;
-}
+export type MailKeys = Readonly<ReturnType<typeof mailKeys>>;
 
 /** `namespace` ends with a separator, as in `helios:mail:`. */
-export function mailKeys(namespace: string): MailKeys {
+export function mailKeys(namespace: string) {
   return {
     sessions: `${namespace}sessions`,
     proxyKey: `${namespace}proxy-key`,
@@ -61,11 +49,11 @@ export function mailKeys(namespace: string): MailKeys {
     // Its reader could forge reports. Every release of the store reserves keys with this suffix.
     reportKey: `${namespace}{cluster}:reports:proxy-key`,
     countedReports: `${namespace}{cluster}:reports`,
-    purgeTime: (digest) => `${namespace}{cluster}:reports:purged:${digest}`,
-    refreshToken: (id) => `${namespace}{cluster}:oauth:${id}`,
-    recipient: (address) => `${namespace}recipient:${address}`,
-    session: (id) => `${namespace}session:${id}`,
-    stsPolicy: (domain) => `${namespace}mta-sts:${domain}`,
-    test: (token) => new QueueLayout(namespace).key(`test:${token}`),
+    purgeTime: (digest: string) => `${namespace}{cluster}:reports:purged:${digest}`,
+    refreshToken: (id: string) => `${namespace}{cluster}:oauth:${id}`,
+    recipient: (address: string) => `${namespace}recipient:${address}`,
+    session: (id: string) => `${namespace}session:${id}`,
+    stsPolicy: (domain: string) => `${namespace}mta-sts:${domain}`,
+    test: (token: string) => new QueueLayout(namespace).key(`test:${token}`),
   };
 }
