@@ -3,7 +3,7 @@
 
 import type { SMTPServerAddress, SMTPServerEnvelope } from 'smtp-server';
 import type { ClientLink } from '../../src/mail/receive/client-link.js';
-import type { InboundSession } from '../../src/mail/receive/inbound-session.js';
+import { InboundSession } from '../../src/mail/receive/inbound-session.js';
 import type { Reception } from '../../src/mail/receive/reception.js';
 import type { Purpose } from '../../src/mail/settings/ports.js';
 import { SmtpReply } from '../../src/mail/smtp-reply.js';
@@ -67,7 +67,7 @@ export class DirectSmtpClient {
   constructor(reception: Reception, options: DirectClientOptions) {
     this.#reception = reception;
     this.#link = new DirectLink(options);
-    this.session = reception.open(this.#link);
+    this.session = new InboundSession(reception, this.#link);
   }
 
   /** Includes the reverse DNS lookup and EHLO. */

@@ -50,10 +50,8 @@ import { QueueLayout } from '../queue-layout.js';
 import { ClientAdmission } from '../receive/admission.js';
 import { ClientNames } from '../receive/client-names.js';
 import { HiddenProxies } from '../receive/hidden-proxies.js';
-import { Reception } from '../receive/reception.js';
-import type { ReceptionOptions } from '../receive/reception-state.js';
+import { Reception, type ReceptionOptions } from '../receive/reception.js';
 import { SessionRegistry } from '../receive/sessions.js';
-import { TestProbe } from '../receive/test-probe.js';
 import { KnownRecipients } from '../recipients/known-recipients.js';
 import { type FileContents, RecipientFile } from '../recipients/recipient-file.js';
 import { ASK_MS, probeSenderOf, RecipientVerification } from '../recipients/verification.js';
@@ -224,7 +222,7 @@ export class MailService {
     this.#clientNames = new ClientNames(config.nextHopDns, this.#deps.platform);
     this.#admission = this.#createAdmission();
     this.history.reload();
-    this.reception.use(this.#receptionOptions());
+    this.reception.options = this.#receptionOptions();
     this.#warnOfProblems();
   }
 
@@ -573,13 +571,8 @@ export class MailService {
       lists: this.lists,
       hiddenProxies: this.#hiddenProxies,
       aliases: this.#deps.aliases,
-      testProbe: new TestProbe({
-        config,
-        store: calls.waiting,
-        queue,
-        limits: this.limits,
-        admission: this.#admission,
-      }),
+      store: calls.waiting,
+      limits: this.limits,
       intake: {
         queue,
         clock,

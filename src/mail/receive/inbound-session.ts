@@ -16,10 +16,10 @@ import { ConnectionCharge } from './charges.js';
 import { type ClientLink, isText } from './client-link.js';
 import type { AcceptedMessage, MessageData } from './intake.js';
 import { type NamedLogin, type ProxiedClient, ProxiedSession } from './proxied-session.js';
-import type { ReceptionState } from './reception-state.js';
+import type { Reception } from './reception.js';
 import { loggedClient, logRefusal, type RefusedCommand } from './refusal-log.js';
 import type { SessionListing } from './sessions.js';
-import { probeTokenIn, UNKNOWN_TEST } from './test-probe.js';
+import { answerProbe, probeTokenIn, UNKNOWN_TEST } from './test-probe.js';
 import { InboundTransaction, type TransactionOwner } from './transaction.js';
 
 const AUTH_FAILURES_MAX = 3;
@@ -45,7 +45,7 @@ export class MessageReplacedError extends Error {
 }
 
 export class InboundSession implements TransactionOwner {
-  readonly #reception: ReceptionState;
+  readonly #reception: Reception;
   readonly link: ClientLink;
   readonly #charge = new ConnectionCharge();
   #proxied: ProxiedSession | null = null;
@@ -61,7 +61,8 @@ export class InboundSession implements TransactionOwner {
   #isRefusalLogged = false;
   #isClosed = false;
 
-  constructor(reception: ReceptionState, link: ClientLink) {
+  /** The caller must close() the session, even if connect() refuses the client. */
+  constructor(reception: Reception, link: ClientLink) {
     this.#reception = reception;
     this.link = link;
   }
@@ -174,7 +175,7 @@ export class InboundSession implements TransactionOwner {
 
   /** Begins a transaction. Appends the default domain to `sender.address` if it has no domain. */
   async mail(sender: SMTPServerAddress): Promise<SmtpReply | null> {
-    const { admission, hiddenProxies } = this.#reception.options;
+    const { hiddenProxies } = this.#reception.options;
     const { link } = this;
     const transaction = this.#beginTransaction();
     // A program's own onAuth logs its users in without auth().
@@ -183,7 +184,7 @@ export class InboundSession implements TransactionOwner {
     if (token !== null) return this.#answerProbe(token);
     const refusal = this.#refuseMail(sender) ?? (await transaction.checkSender(sender));
     if (refusal !== null) return this.#refuse('MAIL', refusal, sender.address);
-    if (link.user === '' && admission.isOwn({ client: link.address, user: '' })) {
+    if (link.user === '' && this.#reception.mayRelay(link.address)) {
       hiddenProxies.note(link.address, link.helo);
     }
     this.#listing?.update({
@@ -212,10 +213,11 @@ export class InboundSession implements TransactionOwner {
   }
 
   async #answerProbe(token: string): Promise<SmtpReply> {
-    const { testProbe } = this.#reception.options;
     const isFirst = !this.#hasProbed;
     this.#hasProbed = true;
-    const reply = isFirst ? await testProbe.answer(token, this.link, this.#charge) : UNKNOWN_TEST;
+    const reply = isFirst
+      ? await answerProbe(this.#reception, token, this.link, this.#charge)
+      : UNKNOWN_TEST;
     // A test is not logged as a rejection, so that fail2ban does not count it.
     this.#isRefusalLogged = true;
     return reply;

@@ -7,7 +7,7 @@ import { NOT_NOW, type ReportEnvelope } from '../reports/report-handler.js';
 import { REPORT_BYTES_MAX } from '../reports/status-report.js';
 import { SmtpReply } from '../smtp-reply.js';
 import type { MessageData, MessageOrigin } from './intake.js';
-import type { ReceptionOptions } from './reception-state.js';
+import type { ReceptionOptions } from './reception.js';
 
 type ReportParts = Pick<
   ReceptionOptions,

@@ -4,7 +4,7 @@ import { canonicalIp } from '../../base/ip-address.js';
 import { enhancedCode } from '../smtp-reply.js';
 import { type LoggedClient, type LoggedRefusal, logRefused } from '../telemetry/mail-log.js';
 import { type ClientLink, senderOf } from './client-link.js';
-import type { ReceptionState } from './reception-state.js';
+import type { Reception } from './reception.js';
 
 /** A refused command, or CONNECT. */
 export interface RefusedCommand {
@@ -18,7 +18,7 @@ export function loggedClient({ address, name }: ClientLink): LoggedClient {
 }
 
 export function logRefusal(
-  reception: ReceptionState,
+  reception: Reception,
   link: ClientLink,
   { verb, address }: RefusedCommand,
   code: number,
@@ -41,7 +41,7 @@ export function logRefusal(
   if (admission.isOwn({ client: link.address, user })) addToHistory(reception, refusal);
 }
 
-function addToHistory(reception: ReceptionState, refusal: LoggedRefusal): void {
+function addToHistory(reception: Reception, refusal: LoggedRefusal): void {
   const { verb, code, text, from, to, client, user } = refusal;
   // Failed logins concern no message, and health checks keep reaching a node in maintenance.
   if (verb === 'AUTH' || (verb === 'CONNECT' && reception.draining)) return;

@@ -3,15 +3,12 @@
 // command is always refused, so no message can follow.
 
 import { canonicalIp } from '../../base/ip-address.js';
-import type { StoreCalls } from '../../client/connection/call-policy.js';
 import { mailKeys } from '../keys.js';
-import type { RateLimits } from '../limits/limits.js';
-import type { MailQueue, QueueDepth } from '../queue/queue.js';
-import type { MailConfig } from '../settings/settings.js';
+import type { QueueDepth } from '../queue/queue.js';
 import { SmtpReply } from '../smtp-reply.js';
-import type { ClientAdmission } from './admission.js';
 import type { ConnectionCharge } from './charges.js';
 import type { ClientLink } from './client-link.js';
+import type { Reception } from './reception.js';
 
 export interface ProbeReport {
   readonly node: string;
@@ -24,14 +21,6 @@ export interface ProbeReport {
   /** The decision of the test's own rate limit, which allows one request. */
   readonly rateLimit: 'allowed' | 'refused';
   readonly queue: QueueDepth;
-}
-
-export interface TestProbeParts {
-  readonly config: Pick<MailConfig, 'nodeId' | 'namespace' | 'ratePrefix'>;
-  readonly store: StoreCalls;
-  readonly limits: RateLimits;
-  readonly admission: ClientAdmission;
-  readonly queue: Pick<MailQueue, 'depth'>;
 }
 
 /** The lifetime of a test's keys. */
@@ -48,23 +37,14 @@ export function probeTokenIn(address: string): string | null {
   return /^([\da-f]{32})@smtp-test\.invalid$/.exec(address)?.[1] ?? null;
 }
 
-export class TestProbe {
-  readonly #deps: TestProbeParts;
-
-  constructor(parts: TestProbeParts) {
-    this.#deps = parts;
-  }
-
-  answer(token: string, link: ClientLink, charge: ConnectionCharge): Promise<SmtpReply> {
-    return this.#writeReport(token, link, charge).catch(() => STORE_FAILED);
-  }
-
-  async #writeReport(
-    token: string,
-    link: ClientLink,
-    charge: ConnectionCharge,
-  ): Promise<SmtpReply> {
-    const { config, store, limits, admission, queue } = this.#deps;
+export async function answerProbe(
+  reception: Reception,
+  token: string,
+  link: ClientLink,
+  charge: ConnectionCharge,
+): Promise<SmtpReply> {
+  const { config, store, limits, intake } = reception.options;
+  try {
     const key = mailKeys(config.namespace).test(token);
     if ((await store.command('exists', key)) === 0) return UNKNOWN_TEST;
     // Real clients may share the address, for example behind a load balancer.
@@ -73,12 +53,14 @@ export class TestProbe {
       node: config.nodeId,
       clientAddress: canonicalIp(link.address),
       clientPort: link.port,
-      mayRelay: admission.isOwn({ client: link.address, user: '' }),
+      mayRelay: reception.mayRelay(link.address),
       ratePrefix: config.ratePrefix,
       rateLimit: (await limits.takeOnce(token, PROBE_MS)) ? 'allowed' : 'refused',
-      queue: await queue.depth(),
+      queue: await intake.queue.depth(),
     };
     await store.command('set', key, JSON.stringify(report), 'XX', 'PX', PROBE_MS);
     return TEST_DONE;
+  } catch {
+    return STORE_FAILED;
   }
 }

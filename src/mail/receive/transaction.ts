@@ -24,7 +24,7 @@ import {
   skipMessage,
 } from './intake.js';
 import type { ProxiedSession } from './proxied-session.js';
-import type { ReceptionState } from './reception-state.js';
+import type { Reception } from './reception.js';
 
 /** What a transaction needs from its session. */
 export interface TransactionOwner {
@@ -44,7 +44,7 @@ const SEND_SEPARATELY = new SmtpReply(
 );
 
 export class InboundTransaction {
-  readonly #reception: ReceptionState;
+  readonly #reception: Reception;
   readonly #session: TransactionOwner;
   readonly envelope: SMTPServerEnvelope;
   readonly #aliased: AliasedEnvelope;
@@ -56,7 +56,7 @@ export class InboundTransaction {
   /** Null unless a recipient is in a return domain. */
   #report: IncomingReport | null = null;
 
-  constructor(reception: ReceptionState, session: TransactionOwner) {
+  constructor(reception: Reception, session: TransactionOwner) {
     this.#reception = reception;
     this.#session = session;
     this.envelope = session.link.envelope;

@@ -6,7 +6,7 @@ import type { SMTPConnection } from 'smtp-server/lib/smtp-connection.js';
 import type { Purpose } from '../../settings/ports.js';
 import { SmtpReply } from '../../smtp-reply.js';
 import { logInboundTls, tlsDetailsOf } from '../../telemetry/mail-log.js';
-import type { InboundSession } from '../inbound-session.js';
+import { InboundSession } from '../inbound-session.js';
 import type { Reception } from '../reception.js';
 import { loggedClient } from '../refusal-log.js';
 import { CommandRules } from './command-rules.js';
@@ -111,7 +111,7 @@ export class SmtpCallbacks {
   }
 
   #add(link: ServerLink): ServedClient {
-    const client = { link, session: this.#reception.open(link) };
+    const client = { link, session: new InboundSession(this.#reception, link) };
     this.#clients.set(link.state, client);
     return client;
   }

@@ -8,7 +8,7 @@
 
 import { TLSSocket } from 'node:tls';
 import type { SMTPConnection } from 'smtp-server/lib/smtp-connection.js';
-import type { ReceptionState } from '../reception-state.js';
+import type { Reception } from '../reception.js';
 import { probeTokenIn } from '../test-probe.js';
 import { parseLoggedCommand } from './mail-server.js';
 import { hasCertificate, removeSampleKey } from './sample-key.js';
@@ -16,9 +16,9 @@ import { hasCertificate, removeSampleKey } from './sample-key.js';
 const NEEDS_STARTTLS = '5.7.0 Must issue a STARTTLS command first';
 
 export class CommandRules {
-  readonly #reception: ReceptionState;
+  readonly #reception: Reception;
 
-  constructor(reception: ReceptionState) {
+  constructor(reception: Reception) {
     this.#reception = reception;
   }
 

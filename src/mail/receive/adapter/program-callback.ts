@@ -3,7 +3,7 @@
 import type { SMTPServer } from 'smtp-server';
 import { reasonOf } from '../../../base/errors.js';
 import { SmtpReply } from '../../smtp-reply.js';
-import type { ReceptionState } from '../reception-state.js';
+import type { Reception } from '../reception.js';
 
 export type CallbackDone<Result> = (error?: Error | null, result?: Result) => void;
 export type ProgramCallback<Args extends unknown[], Result = never> = (
@@ -14,9 +14,9 @@ export const CALLBACK_FAILED = new SmtpReply(451, '4.3.0 Local error, please try
 
 export class CallbackCaller {
   readonly #server: SMTPServer;
-  readonly #reception: ReceptionState;
+  readonly #reception: Reception;
 
-  constructor(server: SMTPServer, reception: ReceptionState) {
+  constructor(server: SMTPServer, reception: Reception) {
     this.#server = server;
     this.#reception = reception;
   }

@@ -14,7 +14,7 @@ import type {
 import { within } from '../../../platform/deadline.js';
 import { SmtpReply } from '../../smtp-reply.js';
 import type { CustomLogin, InboundSession, PasswordCheck } from '../inbound-session.js';
-import type { ReceptionState } from '../reception-state.js';
+import type { Reception } from '../reception.js';
 import type { ServerOptions, SmtpCallbacks } from './callbacks.js';
 import type { MailServer } from './mail-server.js';
 import {
@@ -34,7 +34,7 @@ export interface ProgramParts {
   /** The node's own callbacks. */
   readonly ours: ServerOptions;
   readonly callbacks: SmtpCallbacks;
-  readonly reception: ReceptionState;
+  readonly reception: Reception;
 }
 
 type Credentials = Parameters<ServerOptions['onAuth']>[0];
