@@ -32,10 +32,10 @@ import { SmtpListener } from '../receive/adapter/listener.js';
 import type { CustomServerOptions } from '../receive/adapter/program-options.js';
 import { ProxyPort } from '../receive/adapter/proxy-port.js';
 import { commonSettingDigests } from '../settings/common-settings.js';
-import { planMailReload } from '../settings/reload.js';
 import { type MailConfig, type MailSettings, mailSettings } from '../settings/settings.js';
 import { SettingsFollower } from '../settings/settings-follower.js';
 import { withSharedSettings } from '../settings/shared-settings.js';
+import { planStoreReload } from '../settings/store-reload.js';
 import { requestAuditor } from '../status/audit.js';
 import {
   addClusterMetrics,
@@ -47,8 +47,7 @@ import {
 import { ListApi } from '../status/list-api.js';
 import { statusHandler } from '../status/status-server.js';
 import { addConfigMetrics } from '../telemetry/config-metrics.js';
-import type { SmtpMetrics } from '../telemetry/metrics.js';
-import { addCapacityMetrics } from '../telemetry/metrics.js';
+import { addCapacityMetrics, type SmtpMetrics } from '../telemetry/metrics.js';
 import { type MailFiles, type MailParts, MailService } from './mail-service.js';
 import { MaintenanceMode, type NodeListener } from './maintenance-mode.js';
 import { isPoolRemoved, poolsSharedAt } from './pool-origin.js';
@@ -273,7 +272,7 @@ export class SmtpNode {
 
   /** Applies a new configuration without downtime, and returns the changes that need a restart. */
   reload(files: MailFiles): readonly string[] {
-    const reload = planMailReload(this.settings.own, files.config);
+    const reload = planStoreReload(mailSettings, this.settings.own, files.config);
     this.service.lists.checkSecrets(reload.config.listSecrets);
     const config = this.settings.reload(reload.config);
     this.#fileLogins = fileLoginDigests(config.authUsers);

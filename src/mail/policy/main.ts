@@ -25,13 +25,7 @@ export function main(input: MainInput): Promise<number | null> {
     ],
     certificates: mailCertificates,
     openLog: ({ logLevel: level, logFormat: format }) => createLogger({ level, format, file: '' }),
-    create(config, storeTls, log, configStatus) {
-      const server = new PolicyServer({ config, storeTls, clock: systemClock, log }, configStatus);
-      return {
-        start: () => server.start(),
-        stop: () => server.stop(),
-        reload: (next) => server.reload(next),
-      };
-    },
+    create: (config, storeTls, log, configStatus) =>
+      new PolicyServer({ config, storeTls, clock: systemClock, log }, configStatus),
   });
 }

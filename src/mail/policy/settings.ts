@@ -5,7 +5,7 @@ import { boolean, type Kind, kind, list } from '../../config/kinds.js';
 import { InvalidValue, quoted } from '../../config/problem.js';
 import { defineProgram, setting, type Values } from '../../config/setting.js';
 import { limitKind } from '../limits/limit.js';
-import { mailSettings } from '../settings/settings.js';
+import { mailSettings, storeSettings } from '../settings/settings.js';
 
 /** A port, or the path of a Unix socket. */
 export type PolicyAddress = Endpoint | string;
@@ -25,28 +25,13 @@ const listenAddressKind: Kind<PolicyAddress> = kind(
   },
 );
 
-const { nodeId, storeUrl, storeDns, storeCluster, commandTimeoutMs, namespace } = mailSettings;
-const { ratePrefix, storeCa, storeCert, storeKey, storeVerify } = mailSettings;
-const { greylistMs, allow, mynetworks } = mailSettings;
+const { nodeId, greylistMs, allow, mynetworks } = mailSettings;
 const { greylistClients, greylistClientFiles, greylistRecipientFiles } = mailSettings;
 const { metricsHost, metricsPort, logLevel, logFormat } = mailSettings;
 
 export const policySettings = {
   nodeId,
-  storeUrl,
-  storePassword: mailSettings.storePassword,
-  storeDns,
-  storeDiscoverySecret: mailSettings.storeDiscoverySecret,
-  storeZone: mailSettings.storeZone,
-  storeLearnsMembers: mailSettings.storeLearnsMembers,
-  storeCluster,
-  commandTimeoutMs,
-  ratePrefix,
-  namespace,
-  storeCa,
-  storeCert,
-  storeKey,
-  storeVerify,
+  ...storeSettings,
   listen: setting(
     'policy.listen',
     listenAddressKind,

@@ -2,11 +2,10 @@
 
 import { choice, duration, integer, optional, text } from '../../config/kinds.js';
 import { defineProgram, type Rows, setting, type Values } from '../../config/setting.js';
-import { mailSettings } from '../settings/settings.js';
+import { mailSettings, storeSettings } from '../settings/settings.js';
 import { CREDENTIAL_SETTINGS } from '../settings/store-reload.js';
 
-const { storeUrl, storeDns, storeCluster, commandTimeoutMs, namespace } = mailSettings;
-const { storeCa, storeCert, storeKey, storeVerify } = mailSettings;
+const { ratePrefix: _, ...connectionSettings } = storeSettings;
 const { smtpHost, maxMessageBytes, idleTimeoutMs, tlsCert, tlsKey } = mailSettings;
 const { proxyFrom, metricsHost, logLevel, logFormat } = mailSettings;
 
@@ -22,19 +21,7 @@ function withRestarts<R extends Rows>(rows: R): R {
 }
 
 export const proxySettings = withRestarts({
-  storeUrl,
-  storePassword: mailSettings.storePassword,
-  storeDns,
-  storeDiscoverySecret: mailSettings.storeDiscoverySecret,
-  storeZone: mailSettings.storeZone,
-  storeLearnsMembers: mailSettings.storeLearnsMembers,
-  storeCluster,
-  commandTimeoutMs,
-  namespace,
-  storeCa,
-  storeCert,
-  storeKey,
-  storeVerify,
+  ...connectionSettings,
   smtpHost,
   smtpPort: setting('smtp.port', mailSettings.smtpPort.kind, '1025', 'SMTP port'),
   smtpPorts: mailSettings.smtpPorts,

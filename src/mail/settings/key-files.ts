@@ -2,7 +2,7 @@
 
 import { createPrivateKey, type KeyObject } from 'node:crypto';
 import { readFileSync } from 'node:fs';
-import { createSecureContext } from 'node:tls';
+import { createSecureContext, type SecureContextOptions } from 'node:tls';
 import { reasonOf } from '../../base/errors.js';
 import { asciiText, decodeTextLossily } from '../../base/text-encoding.js';
 import type { StoreTls } from '../../client/connection/store.js';
@@ -27,7 +27,7 @@ export function readFiles(config: MailConfig) {
   return {
     ...readKeyFiles(config),
     nextHopCa: readNextHopCa(config),
-    clientCertificate: readClientCertificate(config),
+    clientCertificate: readKeyPair(config, 'nextHop', mailSettings.nextHopCert.path),
     dkimKeys: readDkimKeys(config),
     rewriter: readRewriter(config),
     aliases: readAliases(config),
@@ -71,22 +71,15 @@ function readRecipients({ recipientFile: path }: MailConfig): FileContents | nul
   }
 }
 
-export function readKeyFiles(config: Pick<MailConfig, PemSetting | 'storeVerify'>): {
-  tls: { cert: string; key: string } | null;
-  storeTls: StoreTls;
-} {
-  const cert = readIfSet(config.tlsCert, 'tlsCert');
-  const key = readIfSet(config.tlsKey, 'tlsKey');
-  checkPem(cert, key, undefined, 'smtp.tls');
-  const tls = cert === undefined || key === undefined ? null : { cert, key };
-  return { tls, storeTls: readStoreFiles(config) };
+export function readKeyFiles(config: Pick<MailConfig, PemSetting | 'storeVerify'>) {
+  return { tls: readKeyPair(config, 'tls', 'smtp.tls'), storeTls: readStoreFiles(config) };
 }
 
 export function readStoreFiles(config: Pick<MailConfig, StorePem | 'storeVerify'>): StoreTls {
   const ca = readIfSet(config.storeCa, 'storeCa');
   const cert = readIfSet(config.storeCert, 'storeCert');
   const key = readIfSet(config.storeKey, 'storeKey');
-  checkPem(cert, key, ca, 'store.tls');
+  checkPem({ cert, key, ca }, 'store.tls');
   return { ca, cert, key, verify: config.storeVerify };
 }
 
@@ -94,19 +87,21 @@ function readIfSet(path: string | null, name: keyof typeof mailSettings): string
   return path === null ? undefined : readText(path, mailSettings[name].path);
 }
 
-function readClientCertificate(config: MailConfig): { cert: string; key: string } | null {
-  const cert = readIfSet(config.nextHopCert, 'nextHopCert');
-  const key = readIfSet(config.nextHopKey, 'nextHopKey');
+function readKeyPair<Use extends 'tls' | 'nextHop'>(
+  config: Record<`${Use}${'Cert' | 'Key'}`, string | null>,
+  use: Use,
+  path: string,
+): { cert: string; key: string } | null {
+  const cert = readIfSet(config[`${use}Cert`], `${use}Cert`);
+  const key = readIfSet(config[`${use}Key`], `${use}Key`);
   if (cert === undefined || key === undefined) return null;
-  checkPem(cert, key, undefined, mailSettings.nextHopCert.path);
+  checkPem({ cert, key }, path);
   return { cert, key };
 }
 
-function readNextHopCa({ nextHopCa: path }: MailConfig): string | undefined {
-  if (path === null) return undefined;
-  const setting = mailSettings.nextHopCa.path;
-  const ca = readText(path, setting);
-  checkPem(undefined, undefined, ca, setting);
+function readNextHopCa(config: MailConfig): string | undefined {
+  const ca = readIfSet(config.nextHopCa, 'nextHopCa');
+  if (ca !== undefined) checkPem({ ca }, mailSettings.nextHopCa.path);
   return ca;
 }
 
@@ -131,14 +126,9 @@ export function parseSigningKey(pem: string): KeyObject | null {
 }
 
 /** Reports invalid files at start instead of at the first handshake. */
-function checkPem(
-  cert: string | undefined,
-  key: string | undefined,
-  ca: string | undefined,
-  path: string,
-): void {
+function checkPem(files: SecureContextOptions, path: string): void {
   try {
-    createSecureContext({ cert, key, ca });
+    createSecureContext(files);
   } catch (error) {
     const expectation = 'expected PEM files with a matching key and certificate';
     throw new ConfigError([`${path}: ${reasonOf(error)}; ${expectation}`]);

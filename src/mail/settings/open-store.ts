@@ -4,19 +4,9 @@ import { CallPolicy } from '../../client/connection/call-policy.js';
 import { Store, type StoreOptions, type StoreTls } from '../../client/connection/store.js';
 import type { Logger } from '../../observe/logger.js';
 import type { Clock } from '../../platform/clock.js';
-import type { MailConfig } from './settings.js';
-import { storeAddressOf } from './store-address.js';
+import type { MailConfig, storeSettings } from './settings.js';
 
-type CommonSetting =
-  | 'storeUrl'
-  | 'storePassword'
-  | 'storeDns'
-  | 'storeDiscoverySecret'
-  | 'storeZone'
-  | 'storeCluster'
-  | 'storeLearnsMembers'
-  | 'commandTimeoutMs'
-  | 'namespace';
+type CommonSetting = Exclude<keyof typeof storeSettings, 'ratePrefix'>;
 
 interface ProgramParts {
   readonly config: Pick<MailConfig, CommonSetting> &
@@ -26,19 +16,20 @@ interface ProgramParts {
   readonly log: Logger;
 }
 
-interface StoreUse {
+interface StoreUse extends Partial<Pick<StoreOptions, 'observe' | 'createRedis' | 'entropy'>> {
   readonly clientName: string;
   /** A key in the shard without which the program is not ready. It need not exist. */
   readonly homeKey: (store: Store) => string;
   /** The log message when the store begins to count as down. */
   readonly whenDown: string;
-  readonly observe?: StoreOptions['observe'];
-  readonly createRedis?: StoreOptions['createRedis'];
-  readonly entropy?: StoreOptions['entropy'];
 }
 
 /** The deadline of programs without `queue.commit_timeout`, in command timeouts. */
 const DEADLINE_TIMEOUTS = 5;
+
+export function storeAddressOf(config: Pick<MailConfig, 'storeUrl' | 'storePassword'>) {
+  return { ...config.storeUrl, password: config.storePassword ?? config.storeUrl.password };
+}
 
 export function openStore(parts: ProgramParts, use: StoreUse): CallPolicy {
   const { config, storeTls, clock } = parts;

@@ -104,8 +104,8 @@ const dkimKey: Kind<DkimKeyFile> = kind(
   { itemKeys: ['domain', 'selector', 'file'] },
 );
 
-export const mailSettings = {
-  nodeId: setting('node_id', nodeId(), '<host name>', 'name of this node', { needsRestart: true }),
+/** The connection to the store, which the other mail programs share. */
+export const storeSettings = {
   storeUrl: setting(
     'store.url',
     storeUrl,
@@ -176,6 +176,11 @@ export const mailSettings = {
   storeCert: setting('store.tls.cert', file, '', 'client certificate for the store'),
   storeKey: setting('store.tls.key', file, '', 'key of store.tls.cert'),
   storeVerify: setting('store.tls.verify', boolean(), 'true', 'check the certificate of the store'),
+};
+
+export const mailSettings = {
+  nodeId: setting('node_id', nodeId(), '<host name>', 'name of this node', { needsRestart: true }),
+  ...storeSettings,
   smtpHost: setting(
     'smtp.host',
     host(),

@@ -5,8 +5,8 @@ import type { Store, StoreTls } from '../../client/connection/store.js';
 import { describeHost, type StoreAddress } from '../../client/connection/store-url.js';
 import type { Rows, Values } from '../../config/setting.js';
 import { planReload, type ReloadPlan } from '../../service/reload.js';
+import { storeAddressOf } from './open-store.js';
 import { type MailConfig, mailSettings } from './settings.js';
-import { storeAddressOf } from './store-address.js';
 
 export const CREDENTIAL_SETTINGS = [
   'storeUrl',
@@ -20,7 +20,7 @@ export const CREDENTIAL_SETTINGS = [
 
 type CredentialConfig = Pick<MailConfig, (typeof CREDENTIAL_SETTINGS)[number]>;
 
-export interface StoreReloadPlan<R extends Rows> extends ReloadPlan<R> {
+interface StoreReloadPlan<R extends Rows> extends ReloadPlan<R> {
   updateCredentials(store: Store, tls: StoreTls): void;
 }
 

@@ -8,7 +8,8 @@ import { createCa, issueCertificate } from '../../../src/cli/init/certificates.j
 import { connectStore } from '../../../src/client/connection/connect-store.js';
 import { Store } from '../../../src/client/connection/store.js';
 import { parseStoreUrl, type StoreAddress } from '../../../src/client/connection/store-url.js';
-import { planMailReload } from '../../../src/mail/settings/reload.js';
+import { mailSettings } from '../../../src/mail/settings/settings.js';
+import { planStoreReload } from '../../../src/mail/settings/store-reload.js';
 import { SharedMail } from '../../../src/mail/shared-mail.js';
 import { silentLogger } from '../../../src/observe/logger.js';
 import { systemClock } from '../../../src/platform/clock.js';
@@ -148,7 +149,7 @@ it.each([
   ['valkeys://:new@a,b', 'old', ['store.url']],
 ])('a reload from valkey://:old@a,b to %s uses the %s password', (url, password, kept) => {
   const before = mailConfigOf('store: { url: "valkey://:old@a,b" }');
-  const plan = planMailReload(before, mailConfigOf(`store: { url: "${url}" }`));
+  const plan = planStoreReload(mailSettings, before, mailConfigOf(`store: { url: "${url}" }`));
   expect(plan.config.storeUrl).toEqual({ ...before.storeUrl, password });
   expect(plan.kept).toEqual(kept);
 });
