@@ -14,28 +14,18 @@
 import { Cluster, type Redis } from 'ioredis';
 import { hasErrorCode } from '../../base/error-replies.js';
 import type { InfoReply } from '../../base/info-reply.js';
-import type { Logger } from '../../observe/logger.js';
-import type { Clock, Timer } from '../../platform/clock.js';
+import type { Timer } from '../../platform/clock.js';
 import { settledWithin } from '../../platform/deadline.js';
-import type { Entropy } from '../../platform/entropy.js';
 import { TIMES } from '../calls/times.js';
 import { CommandGate } from './command-gate.js';
 import { identityIn, type LearnedMember, LearnedMembers, membersIn } from './learned-members.js';
 import { infoOf, NodeProbes, readinessOf } from './node-probes.js';
-import type { StoreClient, StoreClients } from './store-clients.js';
+import type { StoreClient } from './store-clients.js';
 import { describeHost, type StoreHost } from './store-url.js';
-import { ZonePreference } from './zone-preference.js';
+import { ZonePreference, type ZonePreferenceParts } from './zone-preference.js';
 
-export interface NodeMonitorParts {
-  readonly clients: StoreClients;
+export interface NodeMonitorParts extends ZonePreferenceParts {
   readonly learnsMembers: boolean;
-  /** Empty for no preference. */
-  readonly zone: string;
-  readonly clock: Clock;
-  readonly entropy: Entropy;
-  readonly log: Logger;
-  /** The client in use. */
-  readonly current: () => StoreClient;
   /** The client for reads that must not delay writes. */
   readonly reader: () => StoreClient;
   /** Replaces `from` with the connected client `to`. False if `to` was not adopted. */

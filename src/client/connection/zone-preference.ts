@@ -15,6 +15,7 @@ import type { ShardRoutes, StoreClient, StoreClients } from './store-clients.js'
 import { describeHost, type StoreHost } from './store-url.js';
 
 export interface ZonePreferenceParts {
+  /** Empty for no preference. */
   readonly zone: string;
   readonly clients: StoreClients;
   readonly clock: Clock;
@@ -37,7 +38,7 @@ export class ZonePreference {
   /** For each node found in another zone, when that cached result expires, in monotonic ms. */
   readonly #remoteUntil = new Map<string, number>();
   /** The local nodes that were healthy at the previous check; null before the first check. */
-  #monitoryNodes: ReadonlySet<string> | null = null;
+  #healthyNodes: ReadonlySet<string> | null = null;
   #hasWarned = false;
 
   constructor(parts: ZonePreferenceParts, probes: NodeProbes, move: Move) {
@@ -47,7 +48,7 @@ export class ZonePreference {
   }
 
   get hasChecked(): boolean {
-    return this.#monitoryNodes !== null;
+    return this.#healthyNodes !== null;
   }
 
   /** In cluster mode, sends commands to the leaders again until the local nodes prove healthy. */
@@ -55,7 +56,7 @@ export class ZonePreference {
     const client = this.#deps.current();
     if (this.routes.size === 0 || !(client instanceof Cluster) || this.#probes.isClosed) return;
     this.routes.clear();
-    this.#monitoryNodes = new Set();
+    this.#healthyNodes = new Set();
     client.refreshSlotsCache();
   }
 
@@ -73,7 +74,7 @@ export class ZonePreference {
   async #checkNode(client: Redis): Promise<void> {
     const { clients, zone, entropy } = this.#deps;
     if ((await infoOf(client, 'server')).availability_zone === zone) {
-      this.#monitoryNodes = new Set();
+      this.#healthyNodes = new Set();
       return;
     }
     await clients.hosts.refresh();
@@ -128,8 +129,8 @@ export class ZonePreference {
       log.warn('No healthy store node in the local zone; using other zones', { zone });
     }
     this.#hasWarned = healthy.length === 0;
-    const before = this.#monitoryNodes;
-    this.#monitoryNodes = new Set(healthy.map(nodeKey));
+    const before = this.#healthyNodes;
+    this.#healthyNodes = new Set(healthy.map(nodeKey));
     return healthy.filter((host) => before?.has(nodeKey(host)) ?? true);
   }
 

@@ -3,14 +3,17 @@
 
 import { reasonOf } from '../../base/errors.js';
 import { singleFlight } from '../../base/single-flight.js';
+import { script } from '../../client/jobs/lua.js';
 import type { LimitSteps } from '../../client/limits/limit-steps.js';
 import type { LimitUnit } from '../../client/limits/rule.js';
 import type { Logger } from '../../observe/logger.js';
 import type { Clock, Timer } from '../../platform/clock.js';
+import * as lua from '../lua/texts.js';
 import { LEASE_MS } from './limit.js';
-import { renewUnits } from './scripts.js';
 
 const BATCH_SIZE = 500;
+
+const renewUnits = script('limits_renew', lua.renewUnits);
 
 export class Leases {
   readonly #steps: LimitSteps;

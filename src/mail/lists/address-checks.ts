@@ -3,6 +3,7 @@
 import { isIPv6 } from 'node:net';
 import { canonicalIp } from '../../base/ip-address.js';
 import type { DnsResolver } from '../../platform/dns.js';
+import { reversedName } from '../address/networks.js';
 import {
   isNoRecord,
   orNoRecords,
@@ -80,10 +81,5 @@ export async function ptrVerdict(
 }
 
 function reverseName(address: string): string {
-  if (!isIPv6(address)) return `${address.split('.').reverse().join('.')}.in-addr.arpa`;
-  const [left = '', right = ''] = address
-    .split('::')
-    .map((half) => half.replace(/([^:]+):?/g, (_, group: string) => group.padStart(4, '0')));
-  const digits = left + right.padStart(32 - left.length, '0');
-  return `${[...digits].reverse().join('.')}.ip6.arpa`;
+  return `${reversedName(address)}.${isIPv6(address) ? 'ip6' : 'in-addr'}.arpa`;
 }

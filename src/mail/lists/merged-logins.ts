@@ -58,10 +58,6 @@ export class MergedLogins {
     return this.#fileUsers.has(name);
   }
 
-  has(name: string): boolean {
-    return this.isInFiles(name) || this.#storedLogin(name) !== null;
-  }
-
   resolve(name: string): string {
     return this.#storedLogin(name)?.name ?? this.#fileUsers.resolve(name);
   }

@@ -3,12 +3,13 @@
 // carries only its digest.
 
 import { createHash } from 'node:crypto';
-import { BlockList, isIP } from 'node:net';
+import { isIP } from 'node:net';
 import { canonicalIp } from '../../base/ip-address.js';
 import type { JobStore } from '../../client/jobs/store.js';
 import type { Clock } from '../../platform/clock.js';
 import { foldCase } from '../access/auth.js';
 import type { SenderRule } from '../access/sender-rules.js';
+import { isInNetworks, type Network, parseNetwork } from '../address/networks.js';
 import type { PoolAddress } from '../deliver/routing/pools.js';
 import { type Destination, Routing, type RoutingSettings } from '../deliver/routing/routing.js';
 import { listKeys } from '../list-keys.js';
@@ -71,18 +72,10 @@ const UNROUTED = 'any@unrouted.invalid';
 const PRIVATE_NETWORKS = `0.0.0.0/8 10.0.0.0/8 100.64.0.0/10 127.0.0.0/8 169.254.0.0/16
   172.16.0.0/12 192.168.0.0/16 ::/127 fc00::/7 fe80::/10`;
 
-const privateNetworks = new BlockList();
-for (const network of PRIVATE_NETWORKS.split(/\s+/)) {
-  const [address = '', bits] = network.split('/');
-  privateNetworks.addSubnet(address, Number(bits), familyOf(address));
-}
-
-function familyOf(address: string): 'ipv4' | 'ipv6' {
-  return isIP(address) === 6 ? 'ipv6' : 'ipv4';
-}
+const privateNetworks = PRIVATE_NETWORKS.split(/\s+/).map(parseNetwork) as Network[];
 
 function isPublic(address: string): boolean {
-  return !privateNetworks.check(address, familyOf(address));
+  return !isInNetworks(privateNetworks, address);
 }
 
 /**

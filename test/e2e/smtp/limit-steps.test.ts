@@ -2,8 +2,8 @@
 
 import { afterAll, afterEach, beforeAll, describe, expect, it, vi } from 'vitest';
 import type { Store } from '../../../src/client/connection/store.js';
+import { takeUnits } from '../../../src/client/limits/scripts.js';
 import { type LimitsOptions, RateLimits, type Taken } from '../../../src/mail/limits/limits.js';
-import { takeUnits } from '../../../src/mail/limits/scripts.js';
 import { silentLogger } from '../../../src/observe/logger.js';
 import { systemClock } from '../../../src/platform/clock.js';
 import type { Daemon } from '../../harness/daemon.js';

@@ -4,7 +4,7 @@ import { once } from 'node:events';
 import { connect } from 'node:net';
 import type { Redis } from 'ioredis';
 import { afterAll, beforeAll, beforeEach, expect, it, onTestFinished } from 'vitest';
-import { refundUnits, takeUnits } from '../../../src/mail/limits/scripts.js';
+import { refundUnits, takeUnits } from '../../../src/client/limits/scripts.js';
 import { SuppressionStore } from '../../../src/mail/lists/suppression-store.js';
 import type { SmtpNode } from '../../../src/mail/node/node.js';
 import type { Daemon } from '../../harness/daemon.js';
