@@ -36,7 +36,7 @@ const keySchema = z.object({
 const domainSchema = z.object({ name: z.string(), keys: z.array(keySchema) });
 
 const checkSchema = z.object({
-  record: z.enum(['DKIM', 'DMARC', 'SPF', 'PTR']),
+  record: z.enum(['DKIM', 'DMARC', 'SPF', 'PTR', 'MX']),
   subject: z.string(),
   status: z.enum(['ok', 'missing', 'wrong', 'dns-error', 'unchecked']),
   detail: z.string(),
