@@ -5,6 +5,7 @@ import { Store, type StoreOptions, type StoreTls } from '../../client/connection
 import type { Logger } from '../../observe/logger.js';
 import type { Clock } from '../../platform/clock.js';
 import type { MailConfig, storeSettings } from './settings.js';
+import { storeAddressOf } from './store-reload.js';
 
 type CommonSetting = Exclude<keyof typeof storeSettings, 'ratePrefix'>;
 
@@ -26,10 +27,6 @@ interface StoreUse extends Partial<Pick<StoreOptions, 'observe' | 'createRedis' 
 
 /** The deadline of programs without `queue.commit_timeout`, in command timeouts. */
 const DEADLINE_TIMEOUTS = 5;
-
-export function storeAddressOf(config: Pick<MailConfig, 'storeUrl' | 'storePassword'>) {
-  return { ...config.storeUrl, password: config.storePassword ?? config.storeUrl.password };
-}
 
 export function openStore(parts: ProgramParts, use: StoreUse): CallPolicy {
   const { config, storeTls, clock } = parts;

@@ -5,7 +5,6 @@ import type { Store, StoreTls } from '../../client/connection/store.js';
 import { describeHost, type StoreAddress } from '../../client/connection/store-url.js';
 import type { Rows, Values } from '../../config/setting.js';
 import { planReload, type ReloadPlan } from '../../service/reload.js';
-import { storeAddressOf } from './open-store.js';
 import { type MailConfig, mailSettings } from './settings.js';
 
 export const CREDENTIAL_SETTINGS = [
@@ -22,6 +21,11 @@ type CredentialConfig = Pick<MailConfig, (typeof CREDENTIAL_SETTINGS)[number]>;
 
 interface StoreReloadPlan<R extends Rows> extends ReloadPlan<R> {
   updateCredentials(store: Store, tls: StoreTls): void;
+}
+
+/** Combines `store.url` and `store.password`. */
+export function storeAddressOf(config: Pick<MailConfig, 'storeUrl' | 'storePassword'>) {
+  return { ...config.storeUrl, password: config.storePassword ?? config.storeUrl.password };
 }
 
 /** Like planReload(). Credentials that are meant for another store wait for the restart too. */
