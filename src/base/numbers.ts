@@ -4,8 +4,8 @@
 import { grisuDigits, POWERS_OF_TEN, shortDecimalPlaces } from './grisu.js';
 import { latin1, putDigits, putInteger, putLatin1 } from './latin1.js';
 
-const INT64_MIN = -(2n ** 63n);
-const INT64_MAX = 2n ** 63n - 1n;
+export const INT64_MIN = -(2n ** 63n);
+export const INT64_MAX = 2n ** 63n - 1n;
 /** Integers with fewer digits are safe. */
 const UNSAFE_DIGITS_MIN = 16;
 const INTEGER = /^(?:0|-?[1-9][0-9]{0,18})$/;

@@ -51,14 +51,17 @@ const OUT_OF_INT32_RANGE = new ErrorReply(
   'ERR value is out of range, value must between -2147483648 and 2147483647',
 );
 
-/** Parses a 32-bit integer. Throws `rangeError` if it is out of range. */
-export function int32(
-  text: string,
-  error: ErrorReply = NOT_INTEGER,
-  rangeError?: ErrorReply,
-): number {
+/** Parses a 32-bit integer. Throws `error` for anything else. */
+export function int32(text: string, error: ErrorReply): number {
   const value = integer(text, error);
-  if (value < -(2 ** 31) || value >= 2 ** 31) throw rangeError ?? OUT_OF_INT32_RANGE;
+  if (value < -(2 ** 31) || value >= 2 ** 31) throw error;
+  return value;
+}
+
+/** Parses an integer, and throws `rangeError` unless it is in [0, max]. */
+export function unsigned(text: string, rangeError: ErrorReply, max = Infinity): number {
+  const value = integer(text);
+  if (value < 0 || value > max) throw rangeError;
   return value;
 }
 

@@ -2,6 +2,7 @@
 // texts match Redis 7.2.
 
 import { assertNever } from '../../base/assert.js';
+import { INT64_MAX } from '../../base/numbers.js';
 import type { Rng } from '../../base/rng.js';
 import type { EventName } from '../keyspace/events.js';
 import type { CollectionValue, Value } from '../keyspace/value.js';
@@ -17,7 +18,6 @@ import { admitResult } from './working-memory.js';
  */
 export const REPEATS_MAX = 1_048_576;
 
-const INT64_MAX = 2n ** 63n - 1n;
 const COUNT_NOT_POSITIVE = new ErrorReply('ERR count should be greater than 0');
 const OUT_OF_RANGE = new ErrorReply('ERR value is out of range');
 const OUT_OF_COUNT_RANGE = new ErrorReply(

@@ -2,12 +2,10 @@
 // in Redis, an int64 overflow is rejected before anything changes.
 // DIVERGES: times are capped at 2^53 - 1 ms (the year 287396).
 
+import { INT64_MAX, INT64_MIN } from '../../base/numbers.js';
 import type { ErrorReply } from '../resp/reply.js';
 import { int64 } from './arguments.js';
 import { invalidExpire } from './errors.js';
-
-const INT64_MIN = -(2n ** 63n);
-const INT64_MAX = 2n ** 63n - 1n;
 
 /** Milliseconds in a unit of the argument. */
 export type TimeUnit = 1 | 1000;

@@ -9,7 +9,7 @@ import { Listpack } from '../keyspace/listpack.js';
 import { NAME, type RowBlock, VALUE } from '../keyspace/row-block.js';
 import type { RowStore, RowVisitor } from '../keyspace/row-store.js';
 import type { PackableValue } from '../keyspace/value.js';
-import { type AggregateType, EncodedList } from '../resp/reply.js';
+import { type AggregateType, EncodedList, type Reply } from '../resp/reply.js';
 import { REPEATS_MAX, randomPositions } from './collection-arguments.js';
 import type { CommandContext } from './spec.js';
 import { admitElements, admitItem, admitWorkingBytes, elementCount } from './working-memory.js';
@@ -194,4 +194,11 @@ export function readRandom<T extends ReadElement>(
     admitElement(context, element);
     return element;
   });
+}
+
+/** Groups a flat list into arrays of two items. */
+export function pairsOf(items: readonly Reply[]): readonly Reply[] {
+  const pairs: Reply[] = [];
+  for (let i = 0; i < items.length; i += 2) pairs.push([items[i]!, items[i + 1]!]);
+  return pairs;
 }

@@ -47,10 +47,19 @@ export function execAbort(error: ErrorReply): ErrorReply {
   return new StopReply(`EXECABORT Transaction discarded because of: ${text}`);
 }
 
-/** Makes client text safe for an error reply: cuts it at a NUL, and replaces line breaks. */
-export function printable(text: string): string {
+/** Up to the first NUL, as C reads it. */
+export function cText(text: string): string {
   const end = text.indexOf('\0');
-  return (end < 0 ? text : text.slice(0, end)).replace(/[\r\n]/g, ' ');
+  return end < 0 ? text : text.slice(0, end);
+}
+
+export function oneLine(text: string): string {
+  return text.replace(/[\r\n]/g, ' ');
+}
+
+/** Makes client text safe for an error reply. */
+export function printable(text: string): string {
+  return oneLine(cText(text));
 }
 
 export function wrongArity(name: string): ErrorReply {

@@ -43,3 +43,8 @@ export function commonPrefix(bytes: Buffer, at: number, cell: RowCell, limit: nu
   }
   return same;
 }
+
+export function compareTexts(a: string, b: string): number {
+  if (a === b) return 0;
+  return a < b ? -1 : 1;
+}

@@ -18,6 +18,7 @@ import {
 } from '../../base/latin1.js';
 import { isExternalKey } from '../../base/queue-rules.js';
 import { canonicalOrder } from './canonical-order.js';
+import { cellText } from './cell.js';
 import { Column } from './column.js';
 import { DataSize } from './data-size.js';
 import { ExternalString, isExternalLength } from './external-string.js';
@@ -416,7 +417,9 @@ export class KeyTable implements RecordOwner {
   /** Like `insert`, but takes the key as bytes. Returns -1 if the key exists. */
   insertBytes(key: ByteSpan, value: Value): number {
     if (this.#hasKeyBytes(key)) return -1;
-    return this.#insertLookupKey(mayBeExternal(value) ? this.#classify(textIn(key), value) : value);
+    return this.#insertLookupKey(
+      mayBeExternal(value) ? this.#classify(cellText(key), value) : value,
+    );
   }
 
   /** Like `insertBytes`, but also takes the string or packed collection as bytes. */
@@ -424,7 +427,7 @@ export class KeyTable implements RecordOwner {
     if (this.#hasKeyBytes(key)) return -1;
     const { bytes, start, end } = value;
     const length = end - start;
-    if (kind === KIND.text && isExternalLength(length) && this.#isExternalKey(textIn(key))) {
+    if (kind === KIND.text && isExternalLength(length) && this.#isExternalKey(cellText(key))) {
       return this.#insertLookupKey(this.#externalValues!.load(bytes.subarray(start, end)));
     }
     if (length > (kind === KIND.text ? INLINE_TEXT_BYTES_MAX : INLINE_PACKED_BYTES_MAX)) {
@@ -742,10 +745,6 @@ export function inlineValue(
 function mayBeExternal(value: Value): boolean {
   if (typeof value === 'string') return isExternalLength(value.length);
   return typeof value === 'object' && value.type === 'string' && isExternalLength(value.length);
-}
-
-function textIn({ bytes, start, end }: ByteSpan): string {
-  return latin1(bytes, start, end);
 }
 
 /** Reads the digits of a safe integer. */

@@ -17,6 +17,7 @@ import {
   cellLength,
   cellText,
   commonPrefix,
+  compareTexts,
   newSpan,
   putCell,
   type RowCell,
@@ -629,11 +630,6 @@ function storedLength(cell: RowCell, dataBytes: number): number {
 function moveBytes(source: Buffer, from: number, length: number, target: Buffer, to: number): void {
   if (source === target) source.copyWithin(to, from, from + length);
   else copyBytes(source, from, from + length, target, to);
-}
-
-function compareTexts(a: string, b: string): number {
-  if (a === b) return 0;
-  return a < b ? -1 : 1;
 }
 
 function uint16At(bytes: Buffer, at: number): number {

@@ -11,10 +11,12 @@ export function formatGeneral(value: number, precision: number): string {
   if (Number.isInteger(value) && Math.abs(value) < POWERS_OF_TEN[precision]!) {
     return Object.is(value, -0) ? '-0' : String(value);
   }
-  const [mantissa, exponentText] = roundedExponential(value, precision).split('e') as [
-    string,
-    string,
-  ];
+  return generalNotation(roundedExponential(value, precision), precision);
+}
+
+/** Rewrites a result of `toExponential` with `precision` digits in the notation of `%g`. */
+export function generalNotation(exponential: string, precision: number): string {
+  const [mantissa, exponentText] = exponential.split('e') as [string, string];
   const exponent = Number(exponentText);
   const sign = mantissa.startsWith('-') ? '-' : '';
   const digits = mantissa.replace(/[-.]/g, '').replace(/0+$/, '') || '0';

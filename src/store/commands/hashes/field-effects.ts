@@ -46,12 +46,8 @@ function propagateFields(
 
 /** Propagates a whole hash. The caller must have propagated a DEL of the key. */
 export function propagateHash(key: string, hash: HashValue, propagate: Propagate): void {
-  const items = hash.toArray();
-  for (let at = 0; at < items.length; at += 2) {
-    const field = items[at]!;
-    const value = items[at + 1]!;
+  for (const [field, value, expireAt] of hash.withExpiries()) {
     propagate(['HSET', key, field, value]);
-    const expireAt = hash.expireAt(field);
     if (expireAt > 0) propagate(['HPEXPIREAT', key, String(expireAt), 'FIELDS', '1', field]);
   }
 }

@@ -61,8 +61,8 @@ function flushall(context: CommandContext, args: Args): Reply {
 }
 
 function swapdb(context: CommandContext, args: Args): Reply {
-  const first = int32(args[1]!, INVALID_FIRST_DB, INVALID_FIRST_DB);
-  const second = int32(args[2]!, INVALID_SECOND_DB, INVALID_SECOND_DB);
+  const first = int32(args[1]!, INVALID_FIRST_DB);
+  const second = int32(args[2]!, INVALID_SECOND_DB);
   const beyond = (index: number): boolean => index < 0 || index >= DATABASE_COUNT;
   if (beyond(first) || beyond(second)) throw DATABASE_OUT_OF_RANGE;
   const { keyspace } = context;

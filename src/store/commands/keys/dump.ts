@@ -13,7 +13,7 @@ import {
   restoreValue,
   UnsupportedValueError,
 } from '../../storage/rdb/dump.js';
-import { argument, integer } from '../arguments.js';
+import { argument, unsigned } from '../arguments.js';
 import type { ClientTimes } from '../client-times.js';
 import { asValues } from '../effects.js';
 import { SYNTAX } from '../errors.js';
@@ -78,18 +78,12 @@ function restoreOptions(args: readonly string[]): RestoreOptions {
     if (word === 'REPLACE') replace = true;
     else if (word === 'ABSTTL') absolute = true;
     else if (word === 'IDLETIME' && frequency < 0) {
-      idle = parseBoundedInteger(argument(args, ++i), Number.MAX_SAFE_INTEGER, BAD_IDLE);
+      idle = unsigned(argument(args, ++i), BAD_IDLE);
     } else if (word === 'FREQ' && idle < 0) {
-      frequency = parseBoundedInteger(argument(args, ++i), 255, BAD_FREQ);
+      frequency = unsigned(argument(args, ++i), BAD_FREQ, 255);
     } else throw SYNTAX;
   }
   return { replace, absolute, idle, frequency };
-}
-
-function parseBoundedInteger(text: string, max: number, error: ErrorReply): number {
-  const value = integer(text);
-  if (value < 0 || value > max) throw error;
-  return value;
 }
 
 /** Decodes a DUMP payload. Returns undefined for a hash whose fields have all expired. */
@@ -120,8 +114,7 @@ function restore(context: CommandContext, args: readonly string[]): Reply {
   const { db, now } = context;
   const found = db.hasForWrite(key, now);
   if (found && !replace) throw BUSY_KEY;
-  const ttl = integer(args[2]!);
-  if (ttl < 0) throw BAD_TTL;
+  const ttl = unsigned(args[2]!, BAD_TTL);
   const value = decodePayload(context, args[3]!);
   countBytes(2 * args[3]!.length);
   const expireAt = ttl === 0 || absolute ? ttl : now + ttl;

@@ -8,6 +8,7 @@ import { BULK_WORK_LEVEL, KEY_LAYOUT_LEVEL } from '../../../base/feature-levels.
 import type { GlobPattern } from '../../../base/glob.js';
 import { parseSafeInteger } from '../../../base/numbers.js';
 import { cellText, newSpan, type RowCell } from '../../keyspace/cell.js';
+import { UINT64_MAX } from '../../keyspace/stream-id.js';
 import { type TypeName, typeName } from '../../keyspace/value.js';
 import { countCopy, countReads, countSort } from '../../keyspace/work.js';
 import { EncodedList, ErrorReply, type Reply } from '../../resp/reply.js';
@@ -18,7 +19,6 @@ import { type Args, type Command, type CommandContext, rowsOf } from '../spec.js
 import { admitItem, admitWorkingBytes, countsWorkingMemory, itemBytes } from '../working-memory.js';
 
 const INVALID_CURSOR = new ErrorReply('ERR invalid cursor');
-const UINT64_MAX = 2n ** 64n - 1n;
 /**
  * The cursor of slot 0 from KEY_LAYOUT_LEVEL on. A lower cursor dates from before the slots were
  * renumbered, and restarts the scan so that it misses no key. Cursors still fit in 32 bits.

@@ -3,6 +3,7 @@
 
 import { keySlot } from '../../../base/key-slot.js';
 import { parseDouble } from '../../../base/numbers.js';
+import { compareTexts } from '../../keyspace/cell.js';
 import { HashValue } from '../../keyspace/hash.js';
 import { ListValue } from '../../keyspace/list.js';
 import { NAME } from '../../keyspace/row-block.js';
@@ -14,7 +15,7 @@ import { ErrorReply, type Reply } from '../../resp/reply.js';
 import { integer } from '../arguments.js';
 import { store } from '../collection-arguments.js';
 import { asValues } from '../effects.js';
-import { SYNTAX, WRONG_TYPE } from '../errors.js';
+import { cText, SYNTAX, WRONG_TYPE } from '../errors.js';
 import { type KeySpecification, key, optionKeys } from '../key-specifications.js';
 import { lastOperand, type OperandCounts, optionsOf } from '../option-list.js';
 import { type Args, type Command, type CommandContext, rowsOf } from '../spec.js';
@@ -136,9 +137,7 @@ function setByPattern(options: SortOptions, pattern: string): void {
 
 /** The position of the star, or -1. As in C, the pattern ends at a NUL. */
 function wildcardIndex(pattern: string): number {
-  const end = pattern.indexOf('\0');
-  const star = pattern.indexOf('*');
-  return end >= 0 && star > end ? -1 : star;
+  return cText(pattern).indexOf('*');
 }
 
 /** The value that a BY or GET pattern refers to for an element; null if there is none. */
@@ -209,11 +208,6 @@ function visitElements(
   for (let i = start; i < end; i++) visit(all[i]!);
 }
 
-function compareBytes(a: string, b: string): number {
-  if (a === b) return 0;
-  return a < b ? -1 : 1;
-}
-
 interface SortItem {
   readonly element: string;
   readonly score: number;
@@ -232,12 +226,12 @@ function toSortItem(context: CommandContext, element: string, options: SortOptio
 
 function compareWeights(a: SortItem, b: SortItem, alpha: boolean): number {
   if (!alpha)
-    return a.score < b.score ? -1 : a.score > b.score ? 1 : compareBytes(a.element, b.element);
+    return a.score < b.score ? -1 : a.score > b.score ? 1 : compareTexts(a.element, b.element);
   if (a.text === null || b.text === null) {
     if (a.text !== b.text) return a.text === null ? -1 : 1;
-    return compareBytes(a.element, b.element);
+    return compareTexts(a.element, b.element);
   }
-  return compareBytes(a.text, b.text) || compareBytes(a.element, b.element);
+  return compareTexts(a.text, b.text) || compareTexts(a.element, b.element);
 }
 
 /** The built-in order compares code units, which are bytes here. It needs no object per element. */

@@ -2,7 +2,7 @@
 // The work costs fuel, so that a table that contains itself ends in an error.
 
 import { ARRAY_REPLY_LEVEL } from '../../../base/feature-levels.js';
-import { formatDouble, parseDouble } from '../../../base/numbers.js';
+import { formatDouble, INT64_MIN, parseDouble } from '../../../base/numbers.js';
 import { cellText } from '../../keyspace/cell.js';
 import { LUA_TBOOLEAN, LUA_TNIL, LUA_TNUMBER, LUA_TSTRING, LUA_TTABLE } from '../../lua/lua-api.js';
 import type { LuaVm } from '../../lua/lua-vm.js';
@@ -23,6 +23,8 @@ import {
   VerbatimReply,
 } from '../../resp/reply.js';
 import { visitBulks } from '../../resp/wire-buffer.js';
+import { pairsOf } from '../element-replies.js';
+import { cText, oneLine, printable } from '../errors.js';
 
 export type RespVersion = 2 | 3;
 
@@ -30,7 +32,6 @@ const FUEL_PER_VALUE = 20;
 /** Deeper replies are cut off, as in Redis, whose Lua stack ends there. */
 const DEPTH_MAX = 1000;
 const STACK_LIMIT = new ErrorReply('ERR reached lua stack limit');
-const LONG_MIN = -(2n ** 63n);
 
 // Reply to Lua value.
 
@@ -142,12 +143,6 @@ function pushAsResp3(vm: LuaVm, state: number, reply: object): void {
   else pushArray(vm, state, itemsOf(reply), 3);
 }
 
-function pairsOf(items: readonly Reply[]): readonly Reply[] {
-  const pairs: Reply[] = [];
-  for (let i = 0; i < items.length; i += 2) pairs.push([items[i]!, items[i + 1]!]);
-  return pairs;
-}
-
 function pushMap(vm: LuaVm, state: number, items: readonly Reply[]): void {
   vm.ensureStack(state, 5);
   vm.lua.lua_createtable(state, 0, 1);
@@ -241,7 +236,7 @@ function replyOfBoolean(value: boolean, resp: RespVersion): Reply {
 export function castToInt64(value: number): number | bigint {
   const whole = Math.trunc(value) + 0;
   if (Number.isSafeInteger(whole)) return whole;
-  if (!(Math.abs(whole) < 2 ** 63)) return LONG_MIN;
+  if (!(Math.abs(whole) < 2 ** 63)) return INT64_MIN;
   return BigInt(whole);
 }
 
@@ -250,7 +245,7 @@ type TagConverter = (vm: LuaVm, state: number, walk: Conversion) => Reply | unde
 
 const TAG_CONVERTERS: readonly (readonly [field: string, reply: TagConverter])[] = [
   ['err', (vm, state) => replyOfText(vm, state, (text) => new ErrorReply(errorText(text)))],
-  ['ok', (vm, state) => replyOfText(vm, state, (text) => new SimpleString(oneLine(cText(text))))],
+  ['ok', (vm, state) => replyOfText(vm, state, (text) => new SimpleString(printable(text)))],
   ['double', replyOfDouble],
   ['big_number', (vm, state) => replyOfText(vm, state, (t) => new BigNumberReply(oneLine(t)))],
   ['verbatim_string', replyOfVerbatim],
@@ -329,16 +324,6 @@ function replyOfSet(vm: LuaVm, state: number, walk: Conversion): Reply | undefin
     vm.memory.pop(state);
   }
   return new SetReply(items);
-}
-
-/** Up to the first NUL, as C reads it. */
-export function cText(text: string): string {
-  const end = text.indexOf('\0');
-  return end < 0 ? text : text.slice(0, end);
-}
-
-export function oneLine(text: string): string {
-  return text.replace(/[\r\n]/g, ' ');
 }
 
 /** Strips trailing line breaks and replaces the others with spaces. */

@@ -6,7 +6,7 @@ import { globMatches } from '../../../base/glob.js';
 import { ErrorReply, MapReply, OK, type Reply, SetReply, SimpleString } from '../../resp/reply.js';
 import { dumpLibraries, restoreLibraries } from '../../storage/rdb/dump.js';
 import { asRequest } from '../effects.js';
-import { NOT_BUSY, TOO_MANY_KEYS } from '../errors.js';
+import { NOT_BUSY } from '../errors.js';
 import { countedKeys } from '../key-specifications.js';
 import {
   type Command,
@@ -16,28 +16,23 @@ import {
   type Run,
   rowsOf,
 } from '../spec.js';
-import { scriptingOf } from './scripting.js';
+import { EVAL_FLAGS, FIRST_KEY_INDEX, keyCount, scriptingOf } from './scripting.js';
 
 const NOT_FOUND = new ErrorReply('ERR Function not found');
 const NO_LIBRARY = new ErrorReply('ERR Library not found');
 const BAD_KEY_COUNT = new ErrorReply('ERR Bad number of keys provided');
-const NEGATIVE_KEYS = new ErrorReply("ERR Number of keys can't be negative");
 const BAD_FLUSH_MODE = new ErrorReply('ERR FUNCTION FLUSH only supports SYNC|ASYNC option');
 const NO_LIBRARY_NAME = new ErrorReply('ERR library name argument was not given');
 const BAD_RESTORE_POLICY = new ErrorReply(
   'ERR Wrong restore policy given, value should be either FLUSH, APPEND or REPLACE.',
 );
 
-const FIRST_KEY_INDEX = 3;
-
 function fcall(readOnly: boolean): Run {
   return (context, args): Reply => {
     const { functions } = scriptingOf(context);
     if (functions.rightsOf(args[1]!) === null) throw NOT_FOUND;
     if (!/^(0|-?[1-9]\d{0,17})$/.test(args[2]!)) throw BAD_KEY_COUNT;
-    const count = Number(args[2]);
-    if (count > args.length - FIRST_KEY_INDEX) throw TOO_MANY_KEYS;
-    if (count < 0) throw NEGATIVE_KEYS;
+    const count = keyCount(args);
     const keys = args.slice(FIRST_KEY_INDEX, FIRST_KEY_INDEX + count);
     return functions.run(context, args[1]!, keys, args.slice(FIRST_KEY_INDEX + count), readOnly);
   };
@@ -116,18 +111,17 @@ function functionStats(context: CommandContext): Reply {
 
 const row = rowsOf('scripting');
 
-const CALL_FLAGS = ['noscript', 'stale', 'skip_monitor', 'no_mandatory_keys'] as const;
 const ALL_SHARDS_TIPS = ['request_policy:all_shards', 'response_policy:all_succeeded'];
 
 export const functionCommands: readonly Command[] = [
-  row('fcall', -3, CALL_FLAGS, fcall(false), {
+  row('fcall', -3, EVAL_FLAGS, fcall(false), {
     differs: 'Each call starts with the library variables as they were after `FUNCTION LOAD`.',
     keys: [countedKeys(2, 'RW access update')],
     logged: true,
     level: FUNCTIONS_LEVEL,
     docs: ['7.0.0', 'Depends on the function', 'Runs a function on all members.'],
   }),
-  row('fcall_ro', -3, ['readonly', ...CALL_FLAGS], fcall(true), {
+  row('fcall_ro', -3, ['readonly', ...EVAL_FLAGS], fcall(true), {
     keys: [countedKeys(2, 'RO access')],
     categories: ['-read'],
     level: FUNCTIONS_LEVEL,

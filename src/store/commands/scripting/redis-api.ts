@@ -9,7 +9,8 @@ import type { Library } from '../../lua/library.js';
 import { LUA_TNUMBER, LUA_TSTRING } from '../../lua/lua-api.js';
 import type { LuaVm } from '../../lua/lua-vm.js';
 import { ErrorReply, type Reply } from '../../resp/reply.js';
-import { cText, pushError, pushReply, type RespVersion } from './conversion.js';
+import { cText } from '../errors.js';
+import { pushError, pushReply, type RespVersion } from './conversion.js';
 
 const FUEL_PER_CALL = 100;
 const FUEL_PER_ARGUMENT = 20;

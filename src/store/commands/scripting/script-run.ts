@@ -16,11 +16,11 @@ import type { LuaEngine, RunHandlers, StopReason } from '../../lua/lua-engine.js
 import { type LuaVm, OutOfFuel, OutOfMemory } from '../../lua/lua-vm.js';
 import { ErrorReply, type Reply } from '../../resp/reply.js';
 import { arityMatches, type Catalogue } from '../catalogue.js';
-import { NOT_FROM_SCRIPTS, OUT_OF_MEMORY, StopReply } from '../errors.js';
+import { cText, NOT_FROM_SCRIPTS, OUT_OF_MEMORY, StopReply } from '../errors.js';
 import { denialInScript, noPermissionInScript } from '../permissions.js';
 import type { Command, CommandContext, DeniedCall } from '../spec.js';
 import { ScriptCompletions } from './completions.js';
-import { cText, errorText, type RespVersion, replyOf } from './conversion.js';
+import { errorText, type RespVersion, replyOf } from './conversion.js';
 import { OptimisticRun } from './optimistic-run.js';
 import type { ScriptCalls } from './redis-api.js';
 import { ScriptBudget, type ScriptLimits } from './script-budget.js';

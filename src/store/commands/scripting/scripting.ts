@@ -14,7 +14,7 @@ const NEGATIVE_KEYS = new ErrorReply("ERR Number of keys can't be negative");
 const UNAVAILABLE = new ErrorReply('ERR scripting is not available in this process');
 const BAD_FLUSH_MODE = new ErrorReply('ERR SCRIPT FLUSH only support SYNC|ASYNC option');
 
-const FIRST_KEY_INDEX = 3;
+export const FIRST_KEY_INDEX = 3;
 
 export function scriptingOf(context: CommandContext): ScriptHost {
   if (context.scripting === null) throw UNAVAILABLE;
@@ -22,7 +22,7 @@ export function scriptingOf(context: CommandContext): ScriptHost {
 }
 
 /** The number of keys; throws if there are fewer arguments. */
-function keyCount(args: readonly string[]): number {
+export function keyCount(args: readonly string[]): number {
   const count = integer(args[2]!);
   if (count > args.length - FIRST_KEY_INDEX) throw TOO_MANY_KEYS;
   if (count < 0) throw NEGATIVE_KEYS;
@@ -85,7 +85,7 @@ function scriptFlush(context: CommandContext, args: readonly string[]): Reply {
 }
 
 const COMPLEXITY = 'Depends on the script';
-const EVAL_FLAGS = ['noscript', 'stale', 'skip_monitor', 'no_mandatory_keys'] as const;
+export const EVAL_FLAGS = ['noscript', 'stale', 'skip_monitor', 'no_mandatory_keys'] as const;
 
 const row = rowsOf('scripting');
 

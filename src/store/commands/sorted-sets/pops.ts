@@ -4,6 +4,7 @@ import type { SortedSetValue } from '../../keyspace/sorted-set.js';
 import { DoubleReply, NULL_ARRAY, PairsReply, type Reply } from '../../resp/reply.js';
 import { nonNegative, type PopRequest, parsePop, updateOrDelete } from '../collection-arguments.js';
 import { asPopFrom, SCORE_POPS } from '../effects.js';
+import { pairsOf } from '../element-replies.js';
 import { SYNTAX } from '../errors.js';
 import { countedKeys, key } from '../key-specifications.js';
 import {
@@ -60,21 +61,15 @@ export const SCORE_ENDS: readonly ScoreEnd[] = ['min', 'max'];
 export function popFirstSortedSet(context: CommandContext, request: PopRequest<ScoreEnd>): Reply {
   for (const key of request.keys) {
     const sortedSet = editSortedSet(context, key);
+    // ZMPOP nests the pairs even in RESP2.
     if (sortedSet !== undefined)
-      return [key, toNestedPairs(popMembers(context, key, sortedSet, request))];
+      return [key, pairsOf(popMembers(context, key, sortedSet, request))];
   }
   return NULL_ARRAY;
 }
 
 function zmpop(context: CommandContext, args: Args): Reply {
   return popFirstSortedSet(context, parsePop(args, 1, SCORE_ENDS));
-}
-
-/** Groups a flat list into [member, score] arrays. ZMPOP nests them even in RESP2. */
-function toNestedPairs(items: readonly Reply[]): Reply[] {
-  const result: Reply[] = [];
-  for (let i = 0; i < items.length; i += 2) result.push([items[i]!, items[i + 1]!]);
-  return result;
 }
 
 const row = rowsOf('sorted-set');

@@ -3,8 +3,9 @@
 
 import { parseDouble, parseSafeInteger } from '../../../base/numbers.js';
 import type { SortedSetValue } from '../../keyspace/sorted-set.js';
+import { generalNotation } from '../../lua/number-format.js';
 import { ErrorReply } from '../../resp/reply.js';
-import { NOT_FLOAT_RANGE } from '../errors.js';
+import { cText, NOT_FLOAT_RANGE } from '../errors.js';
 
 const NOT_LEX_RANGE = new ErrorReply('ERR min or max not valid string range item');
 
@@ -33,8 +34,7 @@ function parseScoreBound(text: string): ScoreBound {
   const integer = parseSafeInteger(text);
   if (integer !== null) return { score: integer, isOpen: false };
   const isOpen = text.startsWith('(');
-  const end = text.indexOf('\0');
-  const body = text.slice(isOpen ? 1 : 0, end < 0 ? text.length : end);
+  const body = cText(text).slice(isOpen ? 1 : 0);
   const digits = body.replace(/^[ \t\n\v\f\r]+/, '');
   const score = body === '' ? 0 : parseUncheckedDouble(digits);
   if (score === null) throw NOT_FLOAT_RANGE;
@@ -102,19 +102,5 @@ export function formatPrecise(value: number): string {
     const text = value.toPrecision(SIGNIFICANT_DIGITS);
     return text.endsWith('0') ? text.replace(/0+$/, '') : text;
   }
-  const [mantissa = '', exponentText = '0'] = value
-    .toExponential(SIGNIFICANT_DIGITS - 1)
-    .split('e');
-  const exponent = Number(exponentText);
-  const sign = value < 0 ? '-' : '';
-  const digits = mantissa.replace(/[-.]/g, '').replace(/0+$/, '');
-  if (exponent < -4 || exponent >= SIGNIFICANT_DIGITS) {
-    const fraction = digits.length > 1 ? `.${digits.slice(1)}` : '';
-    const size = String(Math.abs(exponent)).padStart(2, '0');
-    return `${sign}${digits[0]}${fraction}e${exponent < 0 ? '-' : '+'}${size}`;
-  }
-  if (exponent < 0) return `${sign}0.${'0'.repeat(-exponent - 1)}${digits}`;
-  const whole = digits.slice(0, exponent + 1).padEnd(exponent + 1, '0');
-  const fraction = digits.slice(exponent + 1);
-  return sign + whole + (fraction === '' ? '' : `.${fraction}`);
+  return generalNotation(value.toExponential(SIGNIFICANT_DIGITS - 1), SIGNIFICANT_DIGITS);
 }

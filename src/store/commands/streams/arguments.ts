@@ -54,6 +54,15 @@ export function streamIds(args: readonly string[], from: number): StreamId[] {
   return ids;
 }
 
+/** The ids of XCLAIM, which end at the first argument that is not an id. */
+export function claimedIds(args: readonly string[]): StreamId[] {
+  const ids: StreamId[] = [];
+  for (let id = parseId(args[5]!); id !== null; id = parseId(args[5 + ids.length] ?? '')) {
+    ids.push(id);
+  }
+  return ids;
+}
+
 /** As streamId, with `-` and `+` for the first and the last id. */
 export function idOrEdge(text: string, seq?: Uint64): StreamId {
   if (text === '-') return ID_MIN;

@@ -12,7 +12,7 @@ import { printable, SYNTAX } from '../errors.js';
 import { key } from '../key-specifications.js';
 import { type Args, type Command, type CommandContext, rowsOf } from '../spec.js';
 import { editStream, readStream } from '../typed-lookup.js';
-import { intervalEnd, intervalStart, parseId, streamId } from './arguments.js';
+import { claimedIds, intervalEnd, intervalStart, streamId } from './arguments.js';
 import { ensureConsumer } from './consumer-groups.js';
 import { xautoclaimEffects, xclaimEffects } from './effects.js';
 import { admitPendingRow, BatchRoom, pushEntry, stringRowBytes } from './entry-rows.js';
@@ -130,10 +130,7 @@ interface XclaimOptions extends ClaimOptions {
 
 /** The ids from args[5] on, and the options that follow them. */
 function xclaimOptions(args: Args, now: number): XclaimOptions {
-  const ids: StreamId[] = [];
-  for (let id = parseId(args[5]!); id !== null; id = parseId(args[5 + ids.length] ?? '')) {
-    ids.push(id);
-  }
+  const ids = claimedIds(args);
   const options: XclaimOptions = {
     ids,
     deliveredAt: now,

@@ -6,7 +6,7 @@ import { StreamValue } from '../../keyspace/stream.js';
 import { formatId, ID_MIN, isSameId, type StreamId } from '../../keyspace/stream-id.js';
 import { ItemsReply, type Reply } from '../../resp/reply.js';
 import type { Change, CommandContext, Effects, Propagate } from '../spec.js';
-import { intervalStart, parseId } from './arguments.js';
+import { claimedIds, intervalStart, parseId } from './arguments.js';
 import { DeliveredRows } from './entry-rows.js';
 import { parseRead } from './read-options.js';
 import type { PolicyTrim, ReferencePolicy } from './references.js';
@@ -96,11 +96,7 @@ function idsOfEntries(rows: Reply): readonly StreamId[] {
 export const xclaimEffects: Effects = ({ context, args }, propagate) => {
   const group = peekStream(context, args[1]!)?.group(args[2]!);
   if (group === undefined) return;
-  const ids: StreamId[] = [];
-  for (let id = parseId(args[5]!); id !== null; id = parseId(args[5 + ids.length] ?? '')) {
-    ids.push(id);
-  }
-  propagatePending(args[1]!, group, args[3]!, ids, propagate);
+  propagatePending(args[1]!, group, args[3]!, claimedIds(args), propagate);
 };
 
 export const xautoclaimEffects: Effects = ({ context, args, reply }, propagate) => {

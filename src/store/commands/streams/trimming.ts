@@ -5,7 +5,7 @@ import type { PackingLimits } from '../../keyspace/packing-limits.js';
 import type { Trimming } from '../../keyspace/stream.js';
 import { ID_MIN, type StreamId } from '../../keyspace/stream-id.js';
 import { ErrorReply } from '../../resp/reply.js';
-import { integer } from '../arguments.js';
+import { unsigned } from '../arguments.js';
 import { SYNTAX } from '../errors.js';
 import { streamId } from './arguments.js';
 import { isReferencePolicy, type ReferencePolicy } from './references.js';
@@ -64,7 +64,7 @@ export function trimOptions(args: readonly string[], isAdd: boolean, level: numb
     if (hasArgument && (word === 'maxlen' || word === 'minid')) {
       readStrategy(args, options, word);
     } else if (hasArgument && word === 'limit') {
-      options.limit = parseNonNegative(args[++options.end]!, NEGATIVE_LIMIT);
+      options.limit = unsigned(args[++options.end]!, NEGATIVE_LIMIT);
     } else if (isAdd && word === 'nomkstream') {
       options.onlyExisting = true;
     } else if (
@@ -96,13 +96,7 @@ function readStrategy(
   }
   const text = args[options.end]!;
   if (strategy === 'minid') options.first = streamId(text);
-  else options.length = parseNonNegative(text, NEGATIVE_LENGTH);
-}
-
-function parseNonNegative(text: string, error: ErrorReply): number {
-  const value = integer(text);
-  if (value < 0) throw error;
-  return value;
+  else options.length = unsigned(text, NEGATIVE_LENGTH);
 }
 
 /** Validates the options and returns the requested trimming, or null if there is none. */

@@ -1,7 +1,7 @@
 // INCR and similar commands. A safe integer is stored as a number, so that it is parsed only once.
 
 import { addLongDouble, isLongDouble } from '../../../base/long-double.js';
-import { addInt64, parseInt64 } from '../../../base/numbers.js';
+import { addInt64, INT64_MIN, parseInt64 } from '../../../base/numbers.js';
 import type { StringValue } from '../../keyspace/value.js';
 import { countCopy } from '../../keyspace/work.js';
 import { ErrorReply, type Reply } from '../../resp/reply.js';
@@ -13,7 +13,6 @@ import { editString, textOf } from '../typed-lookup.js';
 import { increxCommand } from './increx.js';
 
 const DECREMENT_OVERFLOW = new ErrorReply('ERR decrement would overflow');
-const INT64_MIN = -(2n ** 63n);
 
 /** Returns the text, and charges the script for copying all of it. */
 function meteredText(value: StringValue): string {

@@ -11,7 +11,7 @@ import {
   parseLongDouble,
   sumOfLongDoubles,
 } from '../../../base/long-double.js';
-import { parseInt64 } from '../../../base/numbers.js';
+import { INT64_MAX, INT64_MIN, parseInt64, toNumberIfSafe } from '../../../base/numbers.js';
 import type { StringValue } from '../../keyspace/value.js';
 import { countCopy } from '../../keyspace/work.js';
 import { DoubleReply, ErrorReply, type Reply } from '../../resp/reply.js';
@@ -23,8 +23,6 @@ import { key } from '../key-specifications.js';
 import { type Args, type Command, type CommandContext, rowsOf } from '../spec.js';
 import { editString, textOf } from '../typed-lookup.js';
 
-const INT64_MIN = -(2n ** 63n);
-const INT64_MAX = 2n ** 63n - 1n;
 const ENX_NEEDS_EXPIRY = new ErrorReply('ERR ENX flag requires an expiration');
 const CROSSED_BOUNDS = new ErrorReply("ERR LBOUND can't be greater than UBOUND");
 const INFINITE_INCREMENT = new ErrorReply('ERR BYFLOAT increment cannot be Infinity');
@@ -53,10 +51,6 @@ function integerOf(text: string, error: () => ErrorReply): bigint {
   return BigInt(value);
 }
 
-function narrow(value: bigint): number | bigint {
-  return Number.isSafeInteger(Number(value)) ? Number(value) : value;
-}
-
 const INTEGERS: Arithmetic<bigint> = {
   event: 'incrby',
   min: INT64_MIN,
@@ -71,10 +65,10 @@ const INTEGERS: Arithmetic<bigint> = {
     throw new ErrorReply('ERR applied increment would overflow');
   },
   toValue(value) {
-    const narrowed = narrow(value);
+    const narrowed = toNumberIfSafe(value);
     return typeof narrowed === 'number' ? narrowed : String(narrowed);
   },
-  toReply: narrow,
+  toReply: toNumberIfSafe,
 };
 
 const FLOATS: Arithmetic<LongDouble> = {

@@ -7,7 +7,7 @@ import { newSpan } from '../../keyspace/cell.js';
 import { RawString } from '../../keyspace/raw-string.js';
 import { isString, type StringValue, type Value } from '../../keyspace/value.js';
 import { EncodedList, ErrorReply, OK, type Reply } from '../../resp/reply.js';
-import { int64, integer } from '../arguments.js';
+import { int64, integer, unsigned } from '../arguments.js';
 import { type ClientTimes, timesInOptions } from '../client-times.js';
 import { futureDeadline } from '../deadlines.js';
 import { asCommand, asExpiry, asValues } from '../effects.js';
@@ -302,8 +302,7 @@ function getrange(context: CommandContext, args: Args): Reply {
 function setrange(context: CommandContext, args: Args): Reply {
   const key = args[1]!;
   const text = args[3]!;
-  const offset = integer(args[2]!);
-  if (offset < 0) throw OFFSET_OUT_OF_RANGE;
+  const offset = unsigned(args[2]!, OFFSET_OUT_OF_RANGE);
   const value = editString(context, key);
   if (text.length === 0) return value === undefined ? 0 : lengthOf(value);
   if (offset + text.length > STRING_BYTES_MAX) throw STRING_TOO_LONG;

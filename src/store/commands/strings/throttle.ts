@@ -7,7 +7,7 @@
 // which the emission interval is an integer and nothing is rounded.
 
 import { THROTTLE_SECONDS_LEVEL } from '../../../base/feature-levels.js';
-import { toNumberIfSafe } from '../../../base/numbers.js';
+import { INT64_MAX, toNumberIfSafe } from '../../../base/numbers.js';
 import { ErrorReply, type Reply } from '../../resp/reply.js';
 import { int64 } from '../arguments.js';
 import { asValues } from '../effects.js';
@@ -21,7 +21,6 @@ const NS_PER_SECOND = 1000n * NS_PER_MS;
 /** Keeps the key's expiry within the range that deadlines.ts supports. */
 const RESET_YEARS_MAX = 100_000n;
 const RESET_NS_MAX = RESET_YEARS_MAX * 365n * 86_400n * NS_PER_SECOND;
-const INT64_MAX = 2n ** 63n - 1n;
 
 const RESET_TOO_LONG = new ErrorReply(
   `ERR max_burst, count and period make a limit that takes over ${RESET_YEARS_MAX} years to reset`,
