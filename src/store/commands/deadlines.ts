@@ -10,6 +10,14 @@ import { invalidExpire } from './errors.js';
 /** Milliseconds in a unit of the argument. */
 export type TimeUnit = 1 | 1000;
 
+/** The options that give an expiry, by lower-case name. */
+export const EXPIRY_OPTIONS = new Map<string, { unit: TimeUnit; relative: boolean }>([
+  ['ex', { unit: 1000, relative: true }],
+  ['px', { unit: 1, relative: true }],
+  ['exat', { unit: 1000, relative: false }],
+  ['pxat', { unit: 1, relative: false }],
+]);
+
 /**
  * `text` times `unit` plus `base`, which is 0 for absolute times, otherwise the replicated time.
  * The result may be in the past. Throws if it is not an int64.

@@ -7,11 +7,18 @@ import { ErrorReply, type Reply } from '../../resp/reply.js';
 import { int64 } from '../arguments.js';
 import { type ClientTimes, timeAt } from '../client-times.js';
 import { updateOrDelete } from '../collection-arguments.js';
-import { deadline, type TimeUnit } from '../deadlines.js';
+import { deadline, EXPIRY_OPTIONS, type TimeUnit } from '../deadlines.js';
 import { readEach } from '../element-replies.js';
 import { invalidExpire } from '../errors.js';
 import { key } from '../key-specifications.js';
-import { type Condition, conditionsHold, isCondition } from '../keys/expiry.js';
+import {
+  type Condition,
+  conditionsHold,
+  expiryTimestamp,
+  isCondition,
+  type ReportedTime,
+  remainingMs,
+} from '../keys/expiry.js';
 import { type Args, type Command, type CommandContext, rowsOf } from '../spec.js';
 import { editHash, forFieldLookups, readStoredHash } from '../typed-lookup.js';
 import { countsWorkingMemory } from '../working-memory.js';
@@ -70,7 +77,7 @@ function setExpiry(hash: HashValue, field: string, at: number, now: number): voi
 }
 
 /** Replies with a number for each field: -2 if it does not exist, -1 if it does not expire. */
-function ttlCommand(unit: TimeUnit, reportedTime: (at: number, context: CommandContext) => number) {
+function ttlCommand(unit: TimeUnit, reportedTime: ReportedTime) {
   return (context: CommandContext, args: Args): Reply => {
     const stored = readStoredHash(context, args[1]!);
     const hash = stored && forFieldLookups(context, args[1]!, stored);
@@ -83,9 +90,6 @@ function ttlCommand(unit: TimeUnit, reportedTime: (at: number, context: CommandC
   };
 }
 
-const remainingMs = (at: number, context: CommandContext): number => at - context.clock;
-const expiryTimestamp = (at: number, context: CommandContext): number => at + context.clocksAhead;
-
 function hpersist(context: CommandContext, args: Args): Reply {
   const hash = editHash(context, args[1]!);
   const replies = parseFieldsClause(args).map((field) => {
@@ -97,74 +101,63 @@ function hpersist(context: CommandContext, args: Args): Reply {
   return replies;
 }
 
-const EXPIRY_OPTIONS = new Map<string, { unit: TimeUnit; relative: boolean }>([
-  ['EX', { unit: 1000, relative: true }],
-  ['PX', { unit: 1, relative: true }],
-  ['EXAT', { unit: 1000, relative: false }],
-  ['PXAT', { unit: 1, relative: false }],
-]);
-
-/** The options of HSETEX and HGETEX. */
-class FieldOptions {
+interface FieldOptions {
   /** The expiry option that was given: EX, PX, EXAT, PXAT, KEEPTTL, PERSIST, or '' for none. */
-  expiry = '';
-  at = 0;
-  condition = '';
-  keyCondition = '';
-  readonly #commandName: string;
-  readonly #args: Args;
-  /** KEEPTTL or PERSIST. */
-  readonly #untimedOption: string;
-  readonly #now: number;
+  expiry: string;
+  at: number;
+  condition: string;
+  keyCondition: string;
+  /** In HSETEX, each field is followed by its value. */
+  fields: readonly string[];
+}
 
-  constructor(name: string, args: Args, untimedOption: string, now: number) {
-    this.#commandName = name;
-    this.#args = args;
-    this.#untimedOption = untimedOption;
-    this.#now = now;
-  }
-
-  take(word: string, at: number): number {
-    const time = EXPIRY_OPTIONS.get(word);
-    if (time !== undefined || word === this.#untimedOption) {
-      if (this.expiry !== '') {
+function parseOptions(name: 'hsetex' | 'hgetex', args: Args, now: number): FieldOptions {
+  const isSet = name === 'hsetex';
+  const untimedOption = isSet ? 'KEEPTTL' : 'PERSIST';
+  const options: FieldOptions = { expiry: '', at: 0, condition: '', keyCondition: '', fields: [] };
+  const option = (word: string, at: number): number => {
+    const time = EXPIRY_OPTIONS.get(word.toLowerCase());
+    if (time !== undefined || word === untimedOption) {
+      if (options.expiry !== '') {
         throw new ErrorReply(
-          `ERR Only one of EX, PX, EXAT, PXAT or ${this.#untimedOption} arguments can be specified`,
+          `ERR Only one of EX, PX, EXAT, PXAT or ${untimedOption} arguments can be specified`,
         );
       }
-      this.expiry = word;
+      options.expiry = word;
       if (time === undefined) return 0;
-      const text = this.#args[at + 1];
+      const text = args[at + 1];
       if (text === undefined) throw new ErrorReply('ERR missing expire time');
-      this.at = fieldDeadline(this.#commandName, text, time.unit, time.relative ? this.#now : 0);
+      options.at = fieldDeadline(name, text, time.unit, time.relative ? now : 0);
       return 1;
     }
-    if (this.#untimedOption !== 'KEEPTTL') return -1;
+    if (!isSet) return -1;
     if (word === 'FNX' || word === 'FXX') {
-      if (this.condition !== '') throw FNX_AND_FXX;
-      this.condition = word;
+      if (options.condition !== '') throw FNX_AND_FXX;
+      options.condition = word;
       return 0;
     }
     if (word !== 'NX' && word !== 'XX') return -1;
-    this.keyCondition = word;
+    options.keyCondition = word;
     return 0;
-  }
+  };
+  const step = isSet ? 2 : 1;
+  options.fields = fieldsAmongOptions(args, 2, { step, badCount: BAD_COUNT, option });
+  return options;
+}
 
-  /** Evaluates an NX, XX, FNX or FXX condition. */
-  static allows(condition: string, exists: boolean): boolean {
-    return condition === '' || condition.endsWith('XX') === exists;
-  }
+/** Evaluates an NX, XX, FNX or FXX condition. */
+function allows(condition: string, exists: boolean): boolean {
+  return condition === '' || condition.endsWith('XX') === exists;
 }
 
 function hsetex(context: CommandContext, args: Args): Reply {
   const { db, keyspace, now } = context;
-  const options = new FieldOptions('hsetex', args, 'KEEPTTL', now);
-  const option = options.take.bind(options);
-  const pairs = fieldsAmongOptions(args, 2, { step: 2, badCount: BAD_COUNT, option });
+  const options = parseOptions('hsetex', args, now);
+  const pairs = options.fields;
   const found = editHash(context, args[1]!);
-  if (!FieldOptions.allows(options.keyCondition, found !== undefined)) return 0;
+  if (!allows(options.keyCondition, found !== undefined)) return 0;
   for (let i = 0; i < pairs.length; i += 2) {
-    if (!FieldOptions.allows(options.condition, found?.has(pairs[i]!) === true)) return 0;
+    if (!allows(options.condition, found?.has(pairs[i]!) === true)) return 0;
   }
   const hash = found ?? new HashValue(keyspace.limits);
   const expires = options.expiry !== '' && options.expiry !== 'KEEPTTL';
@@ -202,9 +195,8 @@ function readAndChangeFields(
 function hgetex(context: CommandContext, args: Args): Reply {
   const { db, now } = context;
   const hash = editHash(context, args[1]!);
-  const options = new FieldOptions('hgetex', args, 'PERSIST', now);
-  const option = options.take.bind(options);
-  const fields = fieldsAmongOptions(args, 2, { step: 1, badCount: BAD_COUNT, option });
+  const options = parseOptions('hgetex', args, now);
+  const { fields } = options;
   if (hash === undefined) return fields.map(() => null);
   let changed = false;
   const readAndChange = (field: string): string | null => {
@@ -219,7 +211,7 @@ function hgetex(context: CommandContext, args: Args): Reply {
     }
     return value;
   };
-  const deletes = EXPIRY_OPTIONS.has(options.expiry) && options.at <= now;
+  const deletes = EXPIRY_OPTIONS.has(options.expiry.toLowerCase()) && options.at <= now;
   const values = readAndChangeFields(context, hash, fields, readAndChange, deletes);
   if (!changed) return values;
   if (options.expiry === 'PERSIST') db.update(args[1]!, hash, 'hpersist');
@@ -258,46 +250,24 @@ function expireRow(
   });
 }
 
-function ttlRow(name: string, run: Command['run'], tips: string[], summary: string): Command {
-  return row(name, -5, ['readonly', 'fast'], run, {
+function ttlRow(name: string, unit: TimeUnit, time: ReportedTime, summary: string): Command {
+  return row(name, -5, ['readonly', 'fast'], ttlCommand(unit, time), {
     keys: [key(1, 'RO access')],
     level: FIELD_EXPIRY_LEVEL,
-    tips,
+    tips: time === remainingMs ? ['nondeterministic_output'] : [],
     docs: ['7.4.0', 'O(N) for N fields', summary],
   });
 }
-
-const NONDETERMINISTIC = ['nondeterministic_output'];
 
 export const fieldExpiryCommands: readonly Command[] = [
   expireRow('hexpire', 1000, null, 'Makes fields expire after some seconds.'),
   expireRow('hpexpire', 1, null, 'Makes fields expire after some milliseconds.'),
   expireRow('hexpireat', 1000, timeAt(2, 1000), 'Makes fields expire at a Unix time in seconds.'),
   expireRow('hpexpireat', 1, timeAt(2, 1), 'Makes fields expire at a Unix time in milliseconds.'),
-  ttlRow(
-    'httl',
-    ttlCommand(1000, remainingMs),
-    NONDETERMINISTIC,
-    'Returns the seconds until fields expire.',
-  ),
-  ttlRow(
-    'hpttl',
-    ttlCommand(1, remainingMs),
-    NONDETERMINISTIC,
-    'Returns the milliseconds until fields expire.',
-  ),
-  ttlRow(
-    'hexpiretime',
-    ttlCommand(1000, expiryTimestamp),
-    [],
-    'Returns when fields expire, in seconds.',
-  ),
-  ttlRow(
-    'hpexpiretime',
-    ttlCommand(1, expiryTimestamp),
-    [],
-    'Returns when fields expire, in milliseconds.',
-  ),
+  ttlRow('httl', 1000, remainingMs, 'Returns the seconds until fields expire.'),
+  ttlRow('hpttl', 1, remainingMs, 'Returns the milliseconds until fields expire.'),
+  ttlRow('hexpiretime', 1000, expiryTimestamp, 'Returns when fields expire, in seconds.'),
+  ttlRow('hpexpiretime', 1, expiryTimestamp, 'Returns when fields expire, in milliseconds.'),
   row('hpersist', -5, ['write', 'fast'], hpersist, {
     keys: [key(1, 'RW update')],
     level: FIELD_EXPIRY_LEVEL,

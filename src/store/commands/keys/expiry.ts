@@ -8,7 +8,7 @@ import { deadline, type TimeUnit } from '../deadlines.js';
 import { asExpiry } from '../effects.js';
 import { printable } from '../errors.js';
 import { key } from '../key-specifications.js';
-import { type Args, type Command, type CommandContext, rowsOf } from '../spec.js';
+import { type Args, type Command, type CommandContext, type Run, rowsOf } from '../spec.js';
 
 export type Condition = 'nx' | 'xx' | 'gt' | 'lt';
 
@@ -46,22 +46,17 @@ export function conditionsHold(
   return !(conditions.has('lt') && current !== 0 && at >= current);
 }
 
-function expireAt(
-  context: CommandContext,
-  args: Args,
-  name: string,
-  unit: TimeUnit,
-  relative: boolean,
-): Reply {
-  const { db, now } = context;
-  const key = args[1]!;
-  const conditions = args.length > 3 ? parseConditions(args) : null;
-  const at = deadline(name, args[2]!, unit, relative ? now : 0);
-  if (!db.hasForWrite(key, now)) return 0;
-  if (conditions !== null && !conditionsHold(conditions, at, db.expireAt(key))) return 0;
-  if (at <= now) db.delete(key);
-  else db.setExpireAt(key, at);
-  return 1;
+function expireCommand(name: string, unit: TimeUnit, relative: boolean): Run {
+  return ({ db, now }, args) => {
+    const key = args[1]!;
+    const conditions = args.length > 3 ? parseConditions(args) : null;
+    const at = deadline(name, args[2]!, unit, relative ? now : 0);
+    if (!db.hasForWrite(key, now)) return 0;
+    if (conditions !== null && !conditionsHold(conditions, at, db.expireAt(key))) return 0;
+    if (at <= now) db.delete(key);
+    else db.setExpireAt(key, at);
+    return 1;
+  };
 }
 
 function persist(context: CommandContext, args: Args): Reply {
@@ -69,103 +64,64 @@ function persist(context: CommandContext, args: Args): Reply {
   return context.db.has(key, context.now) && context.db.persist(key) ? 1 : 0;
 }
 
-/** Milliseconds; -1 for a key that does not expire, -2 for no key. */
-function ttlMs(context: CommandContext, key: string): number {
-  if (!context.db.exists(key, context.now)) return -2;
-  const at = context.db.expireAt(key);
-  return at === 0 ? -1 : Math.max(0, at - context.clock);
-}
+/** Converts a stored expiry to the time that a reply shows, in ms. */
+export type ReportedTime = (at: number, context: CommandContext) => number;
+export const remainingMs: ReportedTime = (at, { clock }) => Math.max(0, at - clock);
+export const expiryTimestamp: ReportedTime = (at, { clocksAhead }) => at + clocksAhead;
 
-function expiryTimestamp(context: CommandContext, key: string): number {
-  if (!context.db.exists(key, context.now)) return -2;
-  const at = context.db.expireAt(key);
-  return at === 0 ? -1 : at + context.clocksAhead;
-}
-
-/** Rounds to seconds, preserving the special values -1 and -2. */
-function toSeconds(milliseconds: number): number {
-  return milliseconds < 0 ? milliseconds : Math.floor((milliseconds + 500) / 1000);
+/** Replies with -2 if the key does not exist, and with -1 if it does not expire. */
+function ttlCommand(unit: TimeUnit, reportedTime: ReportedTime): Run {
+  return (context, args) => {
+    if (!context.db.exists(args[1]!, context.now)) return -2;
+    const at = context.db.expireAt(args[1]!);
+    const ms = at === 0 ? -1 : reportedTime(at, context);
+    return unit === 1 || ms < 0 ? ms : Math.floor((ms + 500) / 1000);
+  };
 }
 
 const row = rowsOf('generic');
 
 export const expiryCommands: readonly Command[] = [
-  row(
-    'expire',
-    -3,
-    ['write', 'fast'],
-    (context, args) => expireAt(context, args, 'expire', 1000, true),
-    {
-      keys: [key(1, 'RW update')],
-      effects: asExpiry,
-      docs: ['1.0.0', 'O(log(N))', 'Makes a key expire after some seconds.'],
-    },
-  ),
-  row(
-    'pexpire',
-    -3,
-    ['write', 'fast'],
-    (context, args) => expireAt(context, args, 'pexpire', 1, true),
-    {
-      keys: [key(1, 'RW update')],
-      effects: asExpiry,
-      docs: ['2.6.0', 'O(log(N))', 'Makes a key expire after some milliseconds.'],
-    },
-  ),
-  row(
-    'expireat',
-    -3,
-    ['write', 'fast'],
-    (context, args) => expireAt(context, args, 'expireat', 1000, false),
-    {
-      keys: [key(1, 'RW update')],
-      times: timeAt(2, 1000),
-      effects: asExpiry,
-      docs: ['1.2.0', 'O(log(N))', 'Makes a key expire at a Unix time in seconds.'],
-    },
-  ),
-  row(
-    'pexpireat',
-    -3,
-    ['write', 'fast'],
-    (context, args) => expireAt(context, args, 'pexpireat', 1, false),
-    {
-      keys: [key(1, 'RW update')],
-      times: timeAt(2, 1),
-      effects: asExpiry,
-      docs: ['2.6.0', 'O(log(N))', 'Makes a key expire at a Unix time in milliseconds.'],
-    },
-  ),
-  row('ttl', 2, ['readonly', 'fast'], (context, args) => toSeconds(ttlMs(context, args[1]!)), {
+  row('expire', -3, ['write', 'fast'], expireCommand('expire', 1000, true), {
+    keys: [key(1, 'RW update')],
+    effects: asExpiry,
+    docs: ['1.0.0', 'O(log(N))', 'Makes a key expire after some seconds.'],
+  }),
+  row('pexpire', -3, ['write', 'fast'], expireCommand('pexpire', 1, true), {
+    keys: [key(1, 'RW update')],
+    effects: asExpiry,
+    docs: ['2.6.0', 'O(log(N))', 'Makes a key expire after some milliseconds.'],
+  }),
+  row('expireat', -3, ['write', 'fast'], expireCommand('expireat', 1000, false), {
+    keys: [key(1, 'RW update')],
+    times: timeAt(2, 1000),
+    effects: asExpiry,
+    docs: ['1.2.0', 'O(log(N))', 'Makes a key expire at a Unix time in seconds.'],
+  }),
+  row('pexpireat', -3, ['write', 'fast'], expireCommand('pexpireat', 1, false), {
+    keys: [key(1, 'RW update')],
+    times: timeAt(2, 1),
+    effects: asExpiry,
+    docs: ['2.6.0', 'O(log(N))', 'Makes a key expire at a Unix time in milliseconds.'],
+  }),
+  row('ttl', 2, ['readonly', 'fast'], ttlCommand(1000, remainingMs), {
     keys: [key(1, 'RO access')],
     tips: ['nondeterministic_output'],
     docs: ['1.0.0', 'O(1)', 'Returns the seconds until a key expires.'],
   }),
-  row('pttl', 2, ['readonly', 'fast'], (context, args) => ttlMs(context, args[1]!), {
+  row('pttl', 2, ['readonly', 'fast'], ttlCommand(1, remainingMs), {
     keys: [key(1, 'RO access')],
     tips: ['nondeterministic_output'],
     docs: ['2.6.0', 'O(1)', 'Returns the milliseconds until a key expires.'],
   }),
-  row(
-    'expiretime',
-    2,
-    ['readonly', 'fast'],
-    (context, args) => toSeconds(expiryTimestamp(context, args[1]!)),
-    {
-      keys: [key(1, 'RO access')],
-      docs: ['7.0.0', 'O(1)', 'Returns the Unix time in seconds at which a key expires.'],
-    },
-  ),
-  row(
-    'pexpiretime',
-    2,
-    ['readonly', 'fast'],
-    (context, args) => expiryTimestamp(context, args[1]!),
-    {
-      keys: [key(1, 'RO access')],
-      docs: ['7.0.0', 'O(1)', 'Returns the Unix time in milliseconds at which a key expires.'],
-    },
-  ),
+  row('expiretime', 2, ['readonly', 'fast'], ttlCommand(1000, expiryTimestamp), {
+    keys: [key(1, 'RO access')],
+    docs: ['7.0.0', 'O(1)', 'Returns the Unix time in seconds at which a key expires.'],
+  }),
+  row('pexpiretime', 2, ['readonly', 'fast'], ttlCommand(1, expiryTimestamp), {
+    keys: [key(1, 'RO access')],
+    docs: ['7.0.0', 'O(1)', 'Returns the Unix time in milliseconds at which a key expires.'],
+  }),
   row('persist', 2, ['write', 'fast'], persist, {
     keys: [key(1, 'RW update')],
     docs: ['2.2.0', 'O(1)', 'Removes the expiry of a key.'],

@@ -2,11 +2,9 @@
 
 import { IFEQ_LEVEL, VALUE_CONDITIONS_LEVEL } from '../../../base/feature-levels.js';
 import { argument } from '../arguments.js';
-import { futureDeadline, type TimeUnit } from '../deadlines.js';
+import { EXPIRY_OPTIONS, futureDeadline, type TimeUnit } from '../deadlines.js';
 import { SYNTAX } from '../errors.js';
 import { isValueCondition, VALUE_CONDITIONS, type ValueCondition } from './value-conditions.js';
-
-type ExpiryOption = 'ex' | 'px' | 'exat' | 'pxat';
 
 interface SetOptions {
   condition: '' | 'nx' | 'xx' | ValueCondition;
@@ -14,21 +12,15 @@ interface SetOptions {
   expected: string;
   get: boolean;
   /** Only one kind of expiry is allowed. If it is repeated, the last value wins. */
-  expiry: '' | 'keepttl' | 'persist' | ExpiryOption;
+  expiry: '' | 'keepttl' | 'persist' | 'ex' | 'px' | 'exat' | 'pxat';
   amount: string;
 }
 
-const EXPIRY_OPTIONS: Readonly<Record<ExpiryOption, { unit: TimeUnit; relative: boolean }>> = {
-  ex: { unit: 1000, relative: true },
-  px: { unit: 1, relative: true },
-  exat: { unit: 1000, relative: false },
-  pxat: { unit: 1, relative: false },
-};
-
-const MSETEX_FLAGS = ['nx', 'xx', 'keepttl'];
 export const MSETEX_OPTIONS: ReadonlySet<string> = new Set([
-  ...Object.keys(EXPIRY_OPTIONS),
-  ...MSETEX_FLAGS,
+  ...EXPIRY_OPTIONS.keys(),
+  'nx',
+  'xx',
+  'keepttl',
 ]);
 /** The options that SET accepts below feature level 3. */
 const OLD_SET_OPTIONS: ReadonlySet<string> = new Set([...MSETEX_OPTIONS, 'get']);
@@ -40,10 +32,7 @@ export function setOptions(level: number): ReadonlySet<string> {
   return level < IFEQ_LEVEL ? OLD_SET_OPTIONS : LEVEL_3_SET_OPTIONS;
 }
 
-export const GETEX_OPTIONS: ReadonlySet<string> = new Set([
-  ...Object.keys(EXPIRY_OPTIONS),
-  'persist',
-]);
+export const GETEX_OPTIONS: ReadonlySet<string> = new Set([...EXPIRY_OPTIONS.keys(), 'persist']);
 
 /** The unit of EX or PX, the most common options; null for any other word. */
 export function relativeExpiryUnit(text: string): TimeUnit | null {
@@ -74,22 +63,17 @@ export function parseOptions(
       options.condition = word;
       options.expected = argument(args, ++i);
     } else {
-      setExpiry(options, word as SetOptions['expiry']);
-      if (word in EXPIRY_OPTIONS) options.amount = argument(args, ++i);
+      if (options.expiry !== '' && options.expiry !== word) throw SYNTAX;
+      options.expiry = word as SetOptions['expiry'];
+      if (EXPIRY_OPTIONS.has(word)) options.amount = argument(args, ++i);
     }
   }
   return options;
 }
 
-function setExpiry(options: SetOptions, word: SetOptions['expiry']): void {
-  if (options.expiry !== '' && options.expiry !== word) throw SYNTAX;
-  options.expiry = word;
-}
-
 /** The expiry as a Unix time in ms; 0 if there is none. */
 export function optionDeadline(command: string, options: SetOptions, now: number): number {
-  const { expiry } = options;
-  if (expiry === '' || expiry === 'keepttl' || expiry === 'persist') return 0;
-  const { unit, relative } = EXPIRY_OPTIONS[expiry];
-  return futureDeadline(command, options.amount, unit, relative ? now : 0);
+  const time = EXPIRY_OPTIONS.get(options.expiry);
+  if (time === undefined) return 0;
+  return futureDeadline(command, options.amount, time.unit, time.relative ? now : 0);
 }

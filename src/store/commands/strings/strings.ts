@@ -9,13 +9,20 @@ import { isString, type StringValue, type Value } from '../../keyspace/value.js'
 import { EncodedList, ErrorReply, OK, type Reply } from '../../resp/reply.js';
 import { int64, integer, unsigned } from '../arguments.js';
 import { type ClientTimes, timesInOptions } from '../client-times.js';
-import { futureDeadline } from '../deadlines.js';
+import { futureDeadline, type TimeUnit } from '../deadlines.js';
 import { asCommand, asExpiry, asValues } from '../effects.js';
 import { UNSHARED_READS_MAX } from '../element-replies.js';
 import { STRING_TOO_LONG, SYNTAX, WRONG_TYPE, wrongArity } from '../errors.js';
 import { countedKeys, type KeyUse, key, keysFrom } from '../key-specifications.js';
 import { noPermission } from '../permissions.js';
-import { type Args, type Command, type CommandContext, type Effects, rowsOf } from '../spec.js';
+import {
+  type Args,
+  type Command,
+  type CommandContext,
+  type Effects,
+  type Run,
+  rowsOf,
+} from '../spec.js';
 import {
   chargeForRead,
   editRaw,
@@ -81,12 +88,8 @@ function set(context: CommandContext, args: Args): Reply {
   const found = reads ? current !== undefined : context.db.has(key, context.now);
   if (condition === (found ? 'nx' : 'xx')) return old;
   if (compares && !conditionHolds(condition, options.expected, current)) return old;
-  if (options.expiry === 'keepttl') {
-    context.db.lookupWrite(key, context.now);
-    context.db.update(key, args[2]!, 'set');
-  } else {
-    setWithExpiry(context, key, args[2]!, at);
-  }
+  if (options.expiry === 'keepttl') setKeepingExpiry(context, key, args[2]!);
+  else setWithExpiry(context, key, args[2]!, at);
   return options.get ? old : OK;
 }
 
@@ -107,22 +110,22 @@ function setWithExpiry({ db }: CommandContext, key: string, value: string, at: n
   if (at !== 0) db.notify(key, 'expire');
 }
 
+function setKeepingExpiry({ db, now }: CommandContext, key: string, value: string): void {
+  db.lookupWrite(key, now);
+  db.update(key, value, 'set');
+}
+
 function setnx(context: CommandContext, args: Args): Reply {
   if (context.db.has(args[1]!, context.now)) return 0;
   context.db.set(args[1]!, args[2]!);
   return 1;
 }
 
-function setex(context: CommandContext, args: Args): Reply {
-  const at = futureDeadline('setex', args[2]!, 1000, context.now);
-  setWithExpiry(context, args[1]!, args[3]!, at);
-  return OK;
-}
-
-function psetex(context: CommandContext, args: Args): Reply {
-  const at = futureDeadline('psetex', args[2]!, 1, context.now);
-  setWithExpiry(context, args[1]!, args[3]!, at);
-  return OK;
+function setexCommand(name: string, unit: TimeUnit): Run {
+  return (context, args) => {
+    setWithExpiry(context, args[1]!, args[3]!, futureDeadline(name, args[2]!, unit, context.now));
+    return OK;
+  };
 }
 
 function getset(context: CommandContext, args: Args): Reply {
@@ -245,12 +248,8 @@ function msetex(context: CommandContext, args: Args): Reply {
     if (options.condition === (context.db.has(args[i]!, context.now) ? 'nx' : 'xx')) return 0;
   }
   for (let i = 2; i < end; i += 2) {
-    if (options.expiry === 'keepttl') {
-      context.db.lookupWrite(args[i]!, context.now);
-      context.db.update(args[i]!, args[i + 1]!, 'set');
-    } else {
-      setWithExpiry(context, args[i]!, args[i + 1]!, at);
-    }
+    if (options.expiry === 'keepttl') setKeepingExpiry(context, args[i]!, args[i + 1]!);
+    else setWithExpiry(context, args[i]!, args[i + 1]!, at);
   }
   return 1;
 }
@@ -356,12 +355,12 @@ const basicStringCommands: readonly Command[] = [
     condition: NEW_KEYS_CONDITION,
     docs: ['1.0.0', 'O(1)', 'Sets a string if the key does not exist.'],
   }),
-  row('setex', 4, ['write', 'denyoom'], setex, {
+  row('setex', 4, ['write', 'denyoom'], setexCommand('setex', 1000), {
     keys: [key(1, 'OW update')],
     effects: asValues,
     docs: ['2.0.0', 'O(1)', 'Sets a string that expires after some seconds.'],
   }),
-  row('psetex', 4, ['write', 'denyoom'], psetex, {
+  row('psetex', 4, ['write', 'denyoom'], setexCommand('psetex', 1), {
     keys: [key(1, 'OW update')],
     effects: asValues,
     docs: ['2.6.0', 'O(1)', 'Sets a string that expires after some milliseconds.'],
