@@ -42,10 +42,12 @@ function debugListpack(context: CommandContext, args: Args): Reply {
   return IS_LISTPACK_REPLY;
 }
 
-const replyOk = (): Reply => OK;
-
 const row = rowsOf('server');
 const DEBUG_FLAGS: readonly CommandFlag[] = ['admin', 'noscript', 'loading', 'stale'];
+
+function noOpRow(name: string, arity: number, since: string): Command {
+  return row(name, arity, DEBUG_FLAGS, () => OK, { docs: [since, 'O(1)', 'Does nothing.'] });
+}
 
 export const debugCommands: readonly Command[] = [
   row('debug|digest', 2, DEBUG_FLAGS, digest, {
@@ -60,19 +62,9 @@ export const debugCommands: readonly Command[] = [
   row('debug|listpack', 3, DEBUG_FLAGS, debugListpack, {
     docs: ['1.0.0', 'O(1)', 'Fails unless the encoding of a value is listpack.'],
   }),
-  row('debug|quicklist-packed-threshold', 3, DEBUG_FLAGS, replyOk, {
-    docs: ['1.0.0', 'O(1)', 'Does nothing.'],
-  }),
-  row('debug|stringmatch-len', 4, DEBUG_FLAGS, replyOk, {
-    docs: ['1.0.0', 'O(1)', 'Does nothing.'],
-  }),
-  row('debug|jmap', -2, DEBUG_FLAGS, replyOk, {
-    docs: ['1.0.0', 'O(1)', 'Does nothing.'],
-  }),
-  row('debug|pause-cron', 3, DEBUG_FLAGS, replyOk, {
-    docs: ['7.2.0', 'O(1)', 'Does nothing.'],
-  }),
-  row('debug|change-repl-id', 2, DEBUG_FLAGS, replyOk, {
-    docs: ['1.0.0', 'O(1)', 'Does nothing.'],
-  }),
+  noOpRow('debug|quicklist-packed-threshold', 3, '1.0.0'),
+  noOpRow('debug|stringmatch-len', 4, '1.0.0'),
+  noOpRow('debug|jmap', -2, '1.0.0'),
+  noOpRow('debug|pause-cron', 3, '7.2.0'),
+  noOpRow('debug|change-repl-id', 2, '1.0.0'),
 ];

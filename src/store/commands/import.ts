@@ -9,6 +9,7 @@ import { arityMatches } from './catalogue.js';
 import { SYNTAX } from './errors.js';
 import { noPermission } from './permissions.js';
 import {
+  type Args,
   type Command,
   type CommandContext,
   type CommandLookup,
@@ -82,54 +83,19 @@ const row = rowsOf('server');
 const FLAGS = ['write', 'admin', 'noscript', 'no_multi'] as const;
 
 export const importCommands: readonly Command[] = [
-  row(
-    'import|begin',
-    -4,
-    FLAGS,
-    (context, [, , id, source, ...needed]) => {
-      if (context.keyspace.isShared) throw SHARDED_CLUSTER;
-      return importHostOf(context).begin(
-        id!,
-        source!,
-        needed.map((text) => integer(text)),
-      );
-    },
-    {
-      level: IMPORT_LEVEL,
-      docs: ['7.2.0', 'O(N) for N keys', 'Flushes the target databases and starts an import.'],
-    },
-  ),
-  row(
-    'import|apply',
-    -6,
-    [...FLAGS, 'denyoom'],
-    (context, [, , id, from, to, db, ...commands]) => {
-      const read = parseCommands(commands);
-      return importHostOf(context).apply(
-        id!,
-        integer(from!),
-        { offset: integer(to!), db: integer(db!) },
-        read,
-      );
-    },
-    {
-      level: IMPORT_LEVEL,
-      docs: ['7.2.0', 'O(N) for N commands', 'Applies the next batch of an import.'],
-    },
-  ),
-  row(
-    'import|follow',
-    5,
-    FLAGS,
-    (context, [, , id, stream, offset]) => {
-      return importHostOf(context).follow(id!, stream!, integer(offset!));
-    },
-    {
-      level: IMPORT_LEVEL,
-      docs: ['7.2.0', 'O(1)', 'Marks the initial copy as complete.'],
-    },
-  ),
-  row('import|end', 4, FLAGS, (context, [, , id, offset]) => endImport(context, id!, offset!), {
+  row('import|begin', -4, FLAGS, beginImport, {
+    level: IMPORT_LEVEL,
+    docs: ['7.2.0', 'O(N) for N keys', 'Flushes the target databases and starts an import.'],
+  }),
+  row('import|apply', -6, [...FLAGS, 'denyoom'], applyImport, {
+    level: IMPORT_LEVEL,
+    docs: ['7.2.0', 'O(N) for N commands', 'Applies the next batch of an import.'],
+  }),
+  row('import|follow', 5, FLAGS, followImport, {
+    level: IMPORT_LEVEL,
+    docs: ['7.2.0', 'O(1)', 'Marks the initial copy as complete.'],
+  }),
+  row('import|end', 4, FLAGS, endImport, {
     level: IMPORT_LEVEL,
     docs: ['7.2.0', 'O(1)', 'Completes the import and allows client writes.'],
   }),
@@ -143,8 +109,25 @@ export const importCommands: readonly Command[] = [
   }),
 ];
 
-function endImport(context: CommandContext, id: string, offset: string): Reply {
-  return importHostOf(context).end(id, integer(offset));
+function beginImport(context: CommandContext, [, , id, source, ...needed]: Args): Reply {
+  if (context.keyspace.isShared) throw SHARDED_CLUSTER;
+  const host = importHostOf(context);
+  const databases = needed.map((text) => integer(text));
+  return host.begin(id!, source!, databases);
+}
+
+function applyImport(context: CommandContext, [, , id, from, to, db, ...words]: Args): Reply {
+  const commands = parseCommands(words);
+  const host = importHostOf(context);
+  return host.apply(id!, integer(from!), { offset: integer(to!), db: integer(db!) }, commands);
+}
+
+function followImport(context: CommandContext, [, , id, stream, offset]: Args): Reply {
+  return importHostOf(context).follow(id!, stream!, integer(offset!));
+}
+
+function endImport(context: CommandContext, [, , id, offset]: Args): Reply {
+  return importHostOf(context).end(id!, integer(offset!));
 }
 
 function importStatus(context: CommandContext): Reply {

@@ -50,53 +50,6 @@ function memberPoint(set: SortedSetValue, member: string): GeoPoint {
   return decodeScore(score);
 }
 
-/** Option parsers. Each returns the number of arguments consumed, or 0 on a conflict. */
-const OPTION_PARSERS: Readonly<
-  Record<string, (search: Search, args: Args, at: number, set?: SortedSetValue) => number>
-> = {
-  count: (search, args, at) => {
-    search.count = integer(args[at + 1]!);
-    if (search.count <= 0) throw COUNT_NOT_POSITIVE;
-    return 1;
-  },
-  frommember: (search, args, at, set) => {
-    if (search.given.has('fromlonlat')) return 0;
-    if (set !== undefined) search.centre = memberPoint(set, args[at + 1]!);
-    return 1;
-  },
-  fromlonlat: (search, args, at) => {
-    if (search.given.has('frommember')) return 0;
-    search.centre = parsePoint(args, at + 1);
-    return 2;
-  },
-  byradius: (search, args, at) => {
-    if (search.given.has('bybox')) return 0;
-    search.size = parseRadius(args, at + 1);
-    return 2;
-  },
-  bybox: (search, args, at) => {
-    if (search.given.has('byradius')) return 0;
-    search.size = parseBox(args, at + 1);
-    return 3;
-  },
-  store: (search) => {
-    search.savesDistance = false;
-    return 1;
-  },
-  storedist: (search) => {
-    search.savesDistance = true;
-    return 1;
-  },
-};
-const OPTION_ARGUMENT_COUNTS: Readonly<Record<string, number>> = {
-  count: 1,
-  frommember: 1,
-  fromlonlat: 2,
-  byradius: 2,
-  bybox: 3,
-  store: 1,
-  storedist: 1,
-};
 const WITH_FLAGS = new Set(['withdist', 'withhash', 'withcoord']);
 
 /** Reads the option at args[at]; returns the number of its arguments. */
@@ -108,22 +61,48 @@ function readOption(
   set: SortedSetValue | undefined,
 ): number {
   const word = args[at]!.toLowerCase();
+  const hasArgument = at + 1 < args.length;
+  const isSearch = centre === 'option';
+  if (word === 'count' && hasArgument) {
+    search.count = integer(args[at + 1]!);
+    if (search.count <= 0) throw COUNT_NOT_POSITIVE;
+    return 1;
+  }
+  if ((word === 'store' || word === 'storedist') && hasArgument && allowsStore && !isSearch) {
+    search.savesDistance = word === 'storedist';
+    return 1;
+  }
   if (WITH_FLAGS.has(word)) search.with.add(word);
   else if (word === 'any') search.any = true;
   else if (word === 'asc' || word === 'desc') search.order = word;
-  else if (word === 'storedist' && centre === 'option' && allowsStore) search.savesDistance = true;
-  else {
-    const isStore = word === 'store' || word === 'storedist';
-    const isSearch = /^(?:from|by)/.test(word);
-    const isKnown = isStore ? allowsStore && centre !== 'option' : !isSearch || centre === 'option';
-    if (!isKnown || !Object.hasOwn(OPTION_PARSERS, word)) throw SYNTAX;
-    if (at + OPTION_ARGUMENT_COUNTS[word]! >= args.length) throw SYNTAX;
-    const taken = OPTION_PARSERS[word]!(search, args, at, set);
-    if (taken === 0) throw SYNTAX;
-    search.given.add(word);
-    return taken;
-  }
+  else if (word === 'storedist' && isSearch && allowsStore) search.savesDistance = true;
+  else if (isSearch) return readAreaOption(search, args, at, set);
+  else throw SYNTAX;
   return 0;
+}
+
+/** Like `readOption`, for the centre and the size of GEOSEARCH. */
+function readAreaOption(search: Search, args: Args, at: number, set?: SortedSetValue): number {
+  const word = args[at]!.toLowerCase();
+  const left = args.length - 1 - at;
+  const given = search.given.add(word);
+  if (word === 'frommember' && left >= 1 && !given.has('fromlonlat')) {
+    if (set !== undefined) search.centre = memberPoint(set, args[at + 1]!);
+    return 1;
+  }
+  if (word === 'fromlonlat' && left >= 2 && !given.has('frommember')) {
+    search.centre = parsePoint(args, at + 1);
+    return 2;
+  }
+  if (word === 'byradius' && left >= 2 && !given.has('bybox')) {
+    search.size = parseRadius(args, at + 1);
+    return 2;
+  }
+  if (word === 'bybox' && left >= 3 && !given.has('byradius')) {
+    search.size = parseBox(args, at + 1);
+    return 3;
+  }
+  throw SYNTAX;
 }
 
 function parseSearch(args: Args, form: SearchVariant, set: SortedSetValue | undefined): Search {
@@ -254,34 +233,31 @@ function findStoreKey(args: Args, from: number): readonly number[] {
 
 const row = rowsOf('geo');
 const BY_POINT = { keyAt: 1, centre: 'place', allowsStore: true } as const;
+const BY_POINT_RO = { ...BY_POINT, allowsStore: false };
 const BY_MEMBER = { keyAt: 1, centre: 'member', allowsStore: true } as const;
-const BY_OPTIONS = { keyAt: 1, centre: 'option', allowsStore: false } as const;
+const BY_MEMBER_RO = { ...BY_MEMBER, allowsStore: false };
+const BY_OPTIONS_RO = { keyAt: 1, centre: 'option', allowsStore: false } as const;
+const BY_OPTIONS = { keyAt: 2, centre: 'option', allowsStore: true } as const;
 const COMPLEXITY = 'O(N+log(M)), N members in the area';
 
 export const geoSearchCommands: readonly Command[] = [
-  row('geosearch', -7, ['readonly'], searchCommand(BY_OPTIONS), {
+  row('geosearch', -7, ['readonly'], searchCommand(BY_OPTIONS_RO), {
     keys: [key(1, 'RO access')],
     level: GEO_LEVEL,
     differs: 'It finds members at the edges of the map, which Redis misses. No `BYPOLYGON`.',
     docs: ['6.2.0', COMPLEXITY, 'Returns the members in a circle or a box.'],
   }),
-  row(
-    'geosearchstore',
-    -8,
-    ['write', 'denyoom'],
-    searchCommand({ ...BY_OPTIONS, keyAt: 2, allowsStore: true }),
-    {
-      keys: [key(1, 'OW update'), key(2, 'RO access')],
-      level: GEO_LEVEL,
-      docs: ['6.2.0', COMPLEXITY, 'Stores the members in a circle or a box.'],
-    },
-  ),
+  row('geosearchstore', -8, ['write', 'denyoom'], searchCommand(BY_OPTIONS), {
+    keys: [key(1, 'OW update'), key(2, 'RO access')],
+    level: GEO_LEVEL,
+    docs: ['6.2.0', COMPLEXITY, 'Stores the members in a circle or a box.'],
+  }),
   row('georadius', -6, ['write', 'denyoom'], searchCommand(BY_POINT), {
     keys: [key(1, 'RO access'), ...storeKeySpecs(6)],
     level: GEO_LEVEL,
     docs: ['3.2.0', COMPLEXITY, 'Returns or stores the members near a location.'],
   }),
-  row('georadius_ro', -6, ['readonly'], searchCommand({ ...BY_POINT, allowsStore: false }), {
+  row('georadius_ro', -6, ['readonly'], searchCommand(BY_POINT_RO), {
     keys: [key(1, 'RO access')],
     level: GEO_LEVEL,
     docs: ['3.2.10', COMPLEXITY, 'Returns the members near a location.'],
@@ -291,15 +267,9 @@ export const geoSearchCommands: readonly Command[] = [
     level: GEO_LEVEL,
     docs: ['3.2.0', COMPLEXITY, 'Returns or stores the members near a given member.'],
   }),
-  row(
-    'georadiusbymember_ro',
-    -5,
-    ['readonly'],
-    searchCommand({ ...BY_MEMBER, allowsStore: false }),
-    {
-      keys: [key(1, 'RO access')],
-      level: GEO_LEVEL,
-      docs: ['3.2.10', COMPLEXITY, 'Returns the members near a given member.'],
-    },
-  ),
+  row('georadiusbymember_ro', -5, ['readonly'], searchCommand(BY_MEMBER_RO), {
+    keys: [key(1, 'RO access')],
+    level: GEO_LEVEL,
+    docs: ['3.2.10', COMPLEXITY, 'Returns the members near a given member.'],
+  }),
 ];

@@ -30,9 +30,8 @@ type RangeKind = 'rank' | 'score' | 'member';
 interface RangeVariant {
   readonly kind?: RangeKind;
   readonly reverse?: boolean;
-  /** Index of the source key argument. */
-  readonly keyAt: number;
-  readonly isStore: boolean;
+  /** The source key is then the second argument instead of the first. */
+  readonly isStore?: boolean;
 }
 
 interface RangeOptions {
@@ -51,13 +50,14 @@ interface RangeRequest {
 }
 
 function parseRange(args: Args, form: RangeVariant): RangeRequest {
-  const options = parseRangeOptions(args, form);
+  const keyAt = form.isStore ? 2 : 1;
+  const options = parseRangeOptions(args, keyAt + 3, form);
   const kind = options.kind ?? 'rank';
   const reverse = options.reverse ?? false;
   if (options.limit !== -1 && kind === 'rank') throw LIMIT_NEEDS_RANGE;
   if (options.withScores && kind === 'member') throw NO_LEX_SCORES;
-  const first = args[form.keyAt + 1]!;
-  const second = args[form.keyAt + 2]!;
+  const first = args[keyAt + 1]!;
+  const second = args[keyAt + 2]!;
   if (kind === 'rank') {
     const find = rankFinder(integer(first), integer(second), reverse);
     return { reverse, withScores: options.withScores, find };
@@ -68,7 +68,7 @@ function parseRange(args: Args, form: RangeVariant): RangeRequest {
   return { reverse, withScores: options.withScores, find };
 }
 
-function parseRangeOptions(args: Args, form: RangeVariant): RangeOptions {
+function parseRangeOptions(args: Args, from: number, form: RangeVariant): RangeOptions {
   const options: RangeOptions = {
     kind: form.kind,
     reverse: form.reverse,
@@ -76,7 +76,7 @@ function parseRangeOptions(args: Args, form: RangeVariant): RangeOptions {
     offset: 0,
     limit: -1,
   };
-  for (let i = form.keyAt + 3; i < args.length; i++) {
+  for (let i = from; i < args.length; i++) {
     const word = args[i]!.toLowerCase();
     if (word === 'withscores' && !form.isStore) {
       options.withScores = true;
@@ -115,7 +115,7 @@ function applyLimit(range: RankRange, options: RangeOptions, reverse: boolean): 
 function readRange(form: RangeVariant): Run {
   return (context, args) => {
     const request = parseRange(args, form);
-    const sortedSet = readSortedSet(context, args[form.keyAt]!);
+    const sortedSet = readSortedSet(context, args[1]!);
     if (sortedSet === undefined) return [];
     const { start, end } = request.find(sortedSet);
     const selection = request.withScores ? SELECTIONS.scores : SELECTIONS.names;
@@ -139,7 +139,7 @@ function withScoresReply(members: readonly string[], scores: readonly number[]):
 }
 
 function zrangestore(context: CommandContext, args: Args): Reply {
-  const request = parseRange(args, { keyAt: 2, isStore: true });
+  const request = parseRange(args, { isStore: true });
   const sortedSet = readSortedSet(context, args[2]!);
   const result = new SortedSetValue(context.keyspace.limits);
   if (sortedSet !== undefined) {
@@ -201,7 +201,7 @@ const COMPLEXITY = 'O(log(N)+M) for M members';
 const row = rowsOf('sorted-set');
 
 export const sortedSetRangeCommands: readonly Command[] = [
-  row('zrange', -4, ['readonly'], readRange({ keyAt: 1, isStore: false }), {
+  row('zrange', -4, ['readonly'], readRange({}), {
     keys: [key(1, 'RO access')],
     docs: ['1.2.0', COMPLEXITY, 'Returns members by rank, score or name.'],
   }),
@@ -209,56 +209,26 @@ export const sortedSetRangeCommands: readonly Command[] = [
     keys: [key(1, 'OW update'), key(2, 'RO access')],
     docs: ['6.2.0', COMPLEXITY, 'Stores members by rank, score or name.'],
   }),
-  row(
-    'zrangebyscore',
-    -4,
-    ['readonly'],
-    readRange({ kind: 'score', reverse: false, keyAt: 1, isStore: false }),
-    {
-      keys: [key(1, 'RO access')],
-      docs: ['1.0.5', COMPLEXITY, 'Returns members by score, from the lowest.'],
-    },
-  ),
-  row(
-    'zrevrangebyscore',
-    -4,
-    ['readonly'],
-    readRange({ kind: 'score', reverse: true, keyAt: 1, isStore: false }),
-    {
-      keys: [key(1, 'RO access')],
-      docs: ['2.2.0', COMPLEXITY, 'Returns members by score, from the highest.'],
-    },
-  ),
-  row(
-    'zrangebylex',
-    -4,
-    ['readonly'],
-    readRange({ kind: 'member', reverse: false, keyAt: 1, isStore: false }),
-    {
-      keys: [key(1, 'RO access')],
-      docs: ['2.8.9', COMPLEXITY, 'Returns members of equal score by name.'],
-    },
-  ),
-  row(
-    'zrevrangebylex',
-    -4,
-    ['readonly'],
-    readRange({ kind: 'member', reverse: true, keyAt: 1, isStore: false }),
-    {
-      keys: [key(1, 'RO access')],
-      docs: ['2.8.9', COMPLEXITY, 'Returns members of equal score by name, in reverse order.'],
-    },
-  ),
-  row(
-    'zrevrange',
-    -4,
-    ['readonly'],
-    readRange({ kind: 'rank', reverse: true, keyAt: 1, isStore: false }),
-    {
-      keys: [key(1, 'RO access')],
-      docs: ['1.2.0', COMPLEXITY, 'Returns members by rank, from the highest score.'],
-    },
-  ),
+  row('zrangebyscore', -4, ['readonly'], readRange({ kind: 'score', reverse: false }), {
+    keys: [key(1, 'RO access')],
+    docs: ['1.0.5', COMPLEXITY, 'Returns members by score, from the lowest.'],
+  }),
+  row('zrevrangebyscore', -4, ['readonly'], readRange({ kind: 'score', reverse: true }), {
+    keys: [key(1, 'RO access')],
+    docs: ['2.2.0', COMPLEXITY, 'Returns members by score, from the highest.'],
+  }),
+  row('zrangebylex', -4, ['readonly'], readRange({ kind: 'member', reverse: false }), {
+    keys: [key(1, 'RO access')],
+    docs: ['2.8.9', COMPLEXITY, 'Returns members of equal score by name.'],
+  }),
+  row('zrevrangebylex', -4, ['readonly'], readRange({ kind: 'member', reverse: true }), {
+    keys: [key(1, 'RO access')],
+    docs: ['2.8.9', COMPLEXITY, 'Returns members of equal score by name, in reverse order.'],
+  }),
+  row('zrevrange', -4, ['readonly'], readRange({ kind: 'rank', reverse: true }), {
+    keys: [key(1, 'RO access')],
+    docs: ['1.2.0', COMPLEXITY, 'Returns members by rank, from the highest score.'],
+  }),
   row('zcount', 4, ['readonly', 'fast'], countRange('score'), {
     keys: [key(1, 'RO access')],
     docs: ['2.0.0', 'O(log(N))', 'Counts the members in a range of scores.'],
