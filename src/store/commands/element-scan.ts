@@ -59,10 +59,6 @@ export function scanOptions(args: readonly string[], level: number): ElementScan
   return { pattern, count, namesOnly };
 }
 
-export function matchesScanPattern(scan: ElementScan, element: string): boolean {
-  return matches(scan.pattern, element);
-}
-
 /** Returns null for the pattern that matches everything. */
 export function parsePattern(text: string): GlobPattern | null {
   return text === '*' ? null : new GlobPattern(text);

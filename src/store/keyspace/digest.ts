@@ -215,13 +215,12 @@ export class ElementsDigest {
     this.#savedHashB = b;
   }
 
-  /** Adds a member, or a field with its value and expiry. */
-  add(name: ByteSpan, content?: ByteSpan | number, expireAt = 0): void {
+  /** Adds a member with its score if it has one, or a field with its value. */
+  add(name: ByteSpan, content?: ByteSpan | number): void {
     beginHash(0, 0);
     absorbSpan(name.bytes, name.start, name.end);
     if (typeof content === 'number') absorbDouble(content);
     else if (content !== undefined) absorbSpan(content.bytes, content.start, content.end);
-    if (expireAt !== 0) absorbDouble(expireAt);
     finalizeHash();
     this.#sumA = (this.#sumA + a) | 0;
     this.#sumB = (this.#sumB + b) | 0;
@@ -251,8 +250,7 @@ function hex32(half: number): string {
 
 function beginKey(type: TypeName, db: number, key: string | ByteSpan, expireAt: number): void {
   beginHash(TYPE_TAGS[type], db);
-  if (typeof key === 'string') absorb(key);
-  else absorbSpan(key.bytes, key.start, key.end);
+  absorbCell(key);
   absorbTime(expireAt);
 }
 

@@ -99,14 +99,10 @@ export class MessageReader {
       } else {
         this.value(depth + 1);
         this.value(depth + 1);
-        this.#setPair();
+        // This raises a Lua error if the key is nil or NaN.
+        lua.lua_settable(this.#luaState, -3);
       }
     }
-  }
-
-  /** Raises a Lua error if the key is nil or NaN. */
-  #setPair(): void {
-    this.#vm.setTable(this.#luaState, -3);
   }
 
   #readBytes(count: number): string {

@@ -29,15 +29,12 @@ export interface LuaExports extends WasmExports {
   luaopen_debug(state: number): number;
   luaL_loadbuffer(state: number, text: number, length: number, chunkName: number): number;
   luaL_where(state: number, level: number): void;
-  lua_call(state: number, args: number, results: number): void;
   lua_pcall(state: number, args: number, results: number, handler: number): number;
   lua_gc(state: number, what: number, data: number): number;
   lua_error(state: number): number;
   lua_gettop(state: number): number;
   lua_settop(state: number, index: number): void;
   lua_pushvalue(state: number, index: number): void;
-  lua_remove(state: number, index: number): void;
-  lua_insert(state: number, index: number): void;
   lua_replace(state: number, index: number): void;
   lua_checkstack(state: number, extra: number): number;
   lua_concat(state: number, count: number): void;
@@ -47,8 +44,6 @@ export interface LuaExports extends WasmExports {
   lua_toboolean(state: number, index: number): number;
   lua_tolstring(state: number, index: number, length: number): number;
   lua_touserdata(state: number, index: number): number;
-  lua_rawequal(state: number, a: number, b: number): number;
-  lua_objlen(state: number, index: number): number;
   lua_pushnil(state: number): void;
   lua_pushnumber(state: number, value: number): void;
   lua_pushboolean(state: number, value: number): void;
@@ -64,8 +59,6 @@ export interface LuaExports extends WasmExports {
   lua_rawgeti(state: number, index: number, n: number): void;
   lua_rawseti(state: number, index: number, n: number): void;
   lua_next(state: number, index: number): number;
-  lua_getmetatable(state: number, index: number): number;
-  lua_setmetatable(state: number, index: number): number;
 }
 
 export const LUA_GLOBALSINDEX = -10002;

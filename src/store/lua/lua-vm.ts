@@ -330,11 +330,6 @@ export class LuaVm {
     this.lua.lua_setfield(state, index, this.#cString(field));
   }
 
-  /** Pops a key and a value into the table at `index`. An invalid key raises a Lua error. */
-  setTable(state: number, index: number): void {
-    this.lua.lua_settable(state, index);
-  }
-
   /** Pushes a field of the table at `index`, with metamethods. */
   getField(state: number, index: number, field: string): void {
     this.lua.lua_getfield(state, index, this.#cString(field));

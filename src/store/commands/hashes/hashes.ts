@@ -14,7 +14,7 @@ import {
   readRandom,
   SELECTIONS,
 } from '../element-replies.js';
-import { EMPTY_SCAN, matchesScanPattern, scanOptions, scanWindow } from '../element-scan.js';
+import { EMPTY_SCAN, matches, scanOptions, scanWindow } from '../element-scan.js';
 import { NAN_OR_INFINITY, NOT_FLOAT, OVERFLOW, SYNTAX, wrongArity } from '../errors.js';
 import { key } from '../key-specifications.js';
 import { parseCursor } from '../keys/scan.js';
@@ -193,7 +193,7 @@ function hscan(context: CommandContext, args: Args): Reply {
   const scan = scanOptions(args, context.level);
   const items: string[] = [];
   const add = ([field, value]: readonly [string, string]): void => {
-    if (!matchesScanPattern(scan, field)) return;
+    if (!matches(scan.pattern, field)) return;
     admitItem(context, field.length);
     items.push(field);
     if (scan.namesOnly) return;

@@ -10,7 +10,7 @@ import {
 import { splitQuoted } from '../../../base/quoted-words.js';
 import { sha1Hex } from '../../../base/sha1.js';
 import type { StringHash } from '../../lua/fuel-metering.js';
-import { LibraryEngine, type RegisteredFunction } from '../../lua/library-engine.js';
+import { LibraryEngine } from '../../lua/library-engine.js';
 import { type LuaInterpreter, stringHashAt } from '../../lua/lua-vm.js';
 import { ErrorReply, type Reply } from '../../resp/reply.js';
 import { restoreLibraries } from '../../storage/rdb/dump.js';
@@ -19,7 +19,6 @@ import { errorText } from './conversion.js';
 import { redisLibrary } from './redis-api.js';
 import { checkRights, type ScriptRun } from './script-run.js';
 import { rightsOf, type ScriptRights } from './shebang.js';
-import type { ScriptIdentity } from './suspensions.js';
 
 interface Library extends FunctionLibrary {
   /** The bytecode cache key, and the source code after the shebang. */
@@ -35,13 +34,11 @@ interface FunctionEntry {
   readonly rights: ScriptRights;
 }
 
-type LibraryContents = Pick<Library, 'name' | 'code' | 'functions'>;
-
 /** Limits for all libraries together, each with what one library contributes. */
 const LIBRARY_LIMITS: readonly {
   text: string;
   max: number;
-  of: (library: LibraryContents) => number;
+  of: (library: Library) => number;
 }[] = [
   { text: '5000 libraries', max: 5000, of: () => 1 },
   { text: '50000 functions', max: 50_000, of: ({ functions }) => functions.length },
@@ -223,12 +220,6 @@ export class FunctionLibraries implements FunctionHost {
     }
   }
 
-  identityOf(functionName: string): ScriptIdentity | null {
-    const callable = this.#functions.get(functionName.toLowerCase());
-    if (callable === undefined) return null;
-    return { name: callable.name, version: callable.library.program.name, isCached: true };
-  }
-
   run(
     context: CommandContext,
     functionName: string,
@@ -250,25 +241,18 @@ export class FunctionLibraries implements FunctionHost {
     );
   }
 
-  #checkLimits(added: readonly Library[], policy: RestorePolicy): void {
-    const error = this.#enforcesLimits ? this.#exceededLimit(added, policy) : null;
-    if (error !== null) throw error;
-  }
-
   /** Libraries from an earlier version may exceed a limit. They can change, but not grow. */
-  #exceededLimit(added: readonly LibraryContents[], policy: RestorePolicy): ErrorReply | null {
+  #checkLimits(added: readonly Library[], policy: RestorePolicy): void {
+    if (!this.#enforcesLimits) return;
     const before = [...this.#libraries.values()];
     const names = new Set(added.map(({ name }) => name));
     const kept = policy === 'flush' ? [] : before.filter(({ name }) => !names.has(name));
     for (const { text, max, of } of LIBRARY_LIMITS) {
-      const total = (libraries: readonly LibraryContents[]): number =>
+      const total = (libraries: readonly Library[]): number =>
         libraries.reduce((sum, library) => sum + of(library), 0);
       if (total(kept) + total(added) <= Math.max(max, total(before))) continue;
-      return new ErrorReply(
-        `OOM a cluster holds at most ${text}; use FUNCTION DELETE to make room`,
-      );
+      throw new ErrorReply(`OOM a cluster holds at most ${text}; use FUNCTION DELETE to make room`);
     }
-    return null;
   }
 
   #clear(): void {
@@ -287,7 +271,9 @@ export class FunctionLibraries implements FunctionHost {
   }
 
   #indexFunctions(library: Library): void {
-    for (const each of library.functions) this.#functions.set(...indexEntryOf(library, each));
+    for (const { name, flags } of library.functions) {
+      this.#functions.set(name.toLowerCase(), { library, name, rights: rightsOf(flags) });
+    }
   }
 
   /** Throws if a library is invalid, or conflicts with another one in `codes`. */
@@ -340,17 +326,10 @@ export class FunctionLibraries implements FunctionHost {
 }
 
 /** Names and descriptions count too, because a short library can generate long ones. */
-function libraryBytes({ code, functions }: LibraryContents): number {
+function libraryBytes({ code, functions }: Library): number {
   let bytes = code.length;
   for (const { name, description } of functions) bytes += name.length + (description?.length ?? 0);
   return bytes;
-}
-
-function indexEntryOf(
-  library: Library,
-  { name, flags }: RegisteredFunction,
-): [string, FunctionEntry] {
-  return [name.toLowerCase(), { library, name, rights: rightsOf(flags) }];
 }
 
 function errorReply(text: string): ErrorReply {

@@ -9,7 +9,7 @@ import { type Reply, SetReply } from '../../resp/reply.js';
 import { nonNegative, randomCount, updateOrDelete } from '../collection-arguments.js';
 import { withReply } from '../effects.js';
 import { copiedElements, copiedRange, readRandom } from '../element-replies.js';
-import { EMPTY_SCAN, matchesScanPattern, scanOptions, scanWindow } from '../element-scan.js';
+import { EMPTY_SCAN, matches, scanOptions, scanWindow } from '../element-scan.js';
 import { SYNTAX } from '../errors.js';
 import { key } from '../key-specifications.js';
 import { parseCursor } from '../keys/scan.js';
@@ -160,7 +160,7 @@ function sscan(context: CommandContext, args: Args): Reply {
   if (set === undefined) return EMPTY_SCAN;
   const scan = scanOptions(args, context.level);
   if (set.packed !== null)
-    return ['0', set.toArray().filter((each) => matchesScanPattern(scan, each))];
+    return ['0', set.toArray().filter((each) => matches(scan.pattern, each))];
   const { from, to } = scanWindow(cursor, set.size, scan);
   if (scan.pattern === null) {
     const copied = copiedRange(context, set, { start: from, end: to });
@@ -171,7 +171,7 @@ function sscan(context: CommandContext, args: Args): Reply {
   const members: string[] = [];
   for (let i = from; i < to; i++) {
     const member = set.at(i);
-    if (!matchesScanPattern(scan, member)) continue;
+    if (!matches(scan.pattern, member)) continue;
     if (scan.pattern !== null) admitItem(context, member.length);
     members.push(member);
   }

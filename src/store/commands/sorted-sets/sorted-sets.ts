@@ -8,7 +8,7 @@ import { DoubleReply, ErrorReply, NULL_ARRAY, PairsReply, type Reply } from '../
 import { double } from '../arguments.js';
 import { randomCount, updateOrDelete } from '../collection-arguments.js';
 import { readRandom } from '../element-replies.js';
-import { EMPTY_SCAN, matchesScanPattern, scanOptions } from '../element-scan.js';
+import { EMPTY_SCAN, matches, scanOptions } from '../element-scan.js';
 import { SYNTAX, wrongArity } from '../errors.js';
 import { key } from '../key-specifications.js';
 import { parseCursor } from '../keys/scan.js';
@@ -221,7 +221,7 @@ function zscan(context: CommandContext, args: Args): Reply {
   const items: string[] = [];
   for (let i = 0; i < part.members.length; i++) {
     const member = part.members[i]!;
-    if (!matchesScanPattern(scan, member)) continue;
+    if (!matches(scan.pattern, member)) continue;
     admitItem(context, member.length, memberForm);
     items.push(member);
     if (scan.namesOnly) continue;
