@@ -79,6 +79,11 @@ export class ItemsReply {
 /** `items` alternates key, value. RESP3 `%`; RESP2 a flat array. */
 export class MapReply extends ItemsReply {}
 
+/** The fields of an object as a map reply. */
+export function mapReply(fields: Readonly<Record<string, Reply>>): MapReply {
+  return new MapReply(Object.entries(fields).flat());
+}
+
 /** `items` are arrays of a key and its value. RESP3 `%`; RESP2 an array of them (XREAD). */
 export class EntriesReply extends ItemsReply {
   /** Alternating keys and values, as in MapReply. */

@@ -3,7 +3,7 @@
 import { FEEDS_LEVEL } from '../../../base/feature-levels.js';
 import { parseSize } from '../../../base/size.js';
 import { StreamValue } from '../../keyspace/stream.js';
-import { ErrorReply, MapReply, OK, type Reply } from '../../resp/reply.js';
+import { ErrorReply, mapReply, OK, type Reply } from '../../resp/reply.js';
 import { asValues } from '../effects.js';
 import { key } from '../key-specifications.js';
 import { type Args, type Command, type CommandContext, type FeedHost, rowsOf } from '../spec.js';
@@ -91,7 +91,7 @@ function list(context: CommandContext): Reply {
   return feedsOf(context).definitions.flatMap((feed) => {
     const stream = keyspace.database(feed.db).peek(feed.stream, now);
     if (!(stream instanceof StreamValue) || keyspace.isElsewhere?.(feed.stream)) return [];
-    const fields = {
+    return mapReply({
       stream: feed.stream,
       db: feed.db,
       prefix: feed.prefix,
@@ -101,8 +101,7 @@ function list(context: CommandContext): Reply {
       size: stream.entryBytes,
       length: stream.size,
       seq: stream.added,
-    };
-    return new MapReply(Object.entries(fields).flat());
+    });
   });
 }
 

@@ -7,7 +7,7 @@ import type { StreamValue } from '../../keyspace/stream.js';
 import { formatId, ID_MAX, ID_MIN } from '../../keyspace/stream-id.js';
 import { isAllUnread, lagOf } from '../../keyspace/stream-progress.js';
 import { countLookups } from '../../keyspace/work.js';
-import { MapReply, type Reply } from '../../resp/reply.js';
+import { mapReply, type Reply } from '../../resp/reply.js';
 import { newRows, type Row } from '../../resp/rows-reply.js';
 import { integer } from '../arguments.js';
 import { NO_SUCH_KEY } from '../errors.js';
@@ -45,20 +45,14 @@ function xinfoGroups(context: CommandContext, args: Args): Reply {
   return stream.groups.map((group) => {
     const { name, consumers, pending, lastId, entriesRead } = group;
     admitDescription(context, name);
-    return new MapReply([
-      'name',
+    return mapReply({
       name,
-      'consumers',
-      consumers.length,
-      'pending',
-      pending.size,
-      'last-delivered-id',
-      formatId(lastId),
-      'entries-read',
-      entriesRead,
-      'lag',
-      reportedLag(group, stream, context.level),
-    ]);
+      consumers: consumers.length,
+      pending: pending.size,
+      'last-delivered-id': formatId(lastId),
+      'entries-read': entriesRead,
+      lag: reportedLag(group, stream, context.level),
+    });
   });
 }
 
@@ -69,40 +63,29 @@ function xinfoConsumers(context: CommandContext, args: Args): Reply {
     admitDescription(context, name);
     const idle = Math.max(0, context.clock - seenAt);
     const inactive = activeAt < 0 ? -1 : context.clock - activeAt;
-    return new MapReply([
-      'name',
+    return mapReply({
       name,
-      'pending',
-      pending.size,
-      'idle',
+      pending: pending.size,
       idle,
-      'inactive',
       inactive,
-    ]);
+    });
   });
 }
 
 function xinfoStream(context: CommandContext, args: Args): Reply {
   const found = requireStream(context, args);
   const count = args.length === 3 ? null : parseFullCount(args);
-  return new MapReply([
-    'length',
-    found.size,
-    'radix-tree-keys',
-    found.nodes.length,
+  return mapReply({
+    length: found.size,
+    'radix-tree-keys': found.nodes.length,
     // DIVERGES: Helios keeps the nodes in an array, not in a radix tree.
-    'radix-tree-nodes',
-    found.nodes.length + 1,
-    'last-generated-id',
-    formatId(found.lastId),
-    'max-deleted-entry-id',
-    formatId(found.maxDeletedId),
-    'entries-added',
-    found.added,
-    'recorded-first-entry-id',
-    formatId(found.firstId),
+    'radix-tree-nodes': found.nodes.length + 1,
+    'last-generated-id': formatId(found.lastId),
+    'max-deleted-entry-id': formatId(found.maxDeletedId),
+    'entries-added': found.added,
+    'recorded-first-entry-id': formatId(found.firstId),
     ...(count === null ? streamSummary(found) : fullDetails(found, { count, context })),
-  ]);
+  });
 }
 
 /** `FULL [COUNT n]` */
@@ -116,12 +99,12 @@ function parseFullCount(args: Args): number {
   return count < 0 ? DEFAULT_COUNT : count;
 }
 
-function streamSummary(found: StreamValue): Reply[] {
+function streamSummary(found: StreamValue): Record<string, Reply> {
   const [first, last] = [false, true].map((isReverse) => {
     const [entry] = found.read(ID_MIN, ID_MAX, 1, isReverse);
     return entry === undefined ? null : entryRow(entry);
   });
-  return ['groups', found.groups.length, 'first-entry', first!, 'last-entry', last!];
+  return { groups: found.groups.length, 'first-entry': first!, 'last-entry': last! };
 }
 
 interface FullOptions {
@@ -129,37 +112,27 @@ interface FullOptions {
   readonly context: CommandContext;
 }
 
-function fullDetails(found: StreamValue, options: FullOptions): Reply[] {
+function fullDetails(found: StreamValue, options: FullOptions): Record<string, Reply> {
   const range = { start: ID_MIN, end: ID_MAX, limit: options.count, isReverse: false };
-  const entries = rowsInRange(options.context, found, range);
-  return [
-    'entries',
-    entries,
-    'groups',
-    found.groups.map((group) => groupDetails(found, group, options)),
-  ];
+  return {
+    entries: rowsInRange(options.context, found, range),
+    groups: found.groups.map((group) => groupDetails(found, group, options)),
+  };
 }
 
 function groupDetails(found: StreamValue, group: ConsumerGroup, options: FullOptions): Reply {
   const { name, lastId, entriesRead, pending } = group;
   admitDescription(options.context, name);
   const owned = (position: number): Row[] => [group.ownerAt(position).name];
-  return new MapReply([
-    'name',
+  return mapReply({
     name,
-    'last-delivered-id',
-    formatId(lastId),
-    'entries-read',
-    entriesRead,
-    'lag',
-    reportedLag(group, found, options.context.level),
-    'pel-count',
-    pending.size,
-    'pending',
-    listPending(group, pending, options, owned),
-    'consumers',
-    group.consumers.map((consumer) => consumerDetails(group, consumer, options)),
-  ]);
+    'last-delivered-id': formatId(lastId),
+    'entries-read': entriesRead,
+    lag: reportedLag(group, found, options.context.level),
+    'pel-count': pending.size,
+    pending: listPending(group, pending, options, owned),
+    consumers: group.consumers.map((consumer) => consumerDetails(group, consumer, options)),
+  });
 }
 
 function consumerDetails(
@@ -168,18 +141,13 @@ function consumerDetails(
   options: FullOptions,
 ): Reply {
   admitDescription(options.context, name);
-  return new MapReply([
-    'name',
+  return mapReply({
     name,
-    'seen-time',
-    seenAt,
-    'active-time',
-    activeAt,
-    'pel-count',
-    pending.size,
-    'pending',
-    listPending(group, pending, options, () => []),
-  ]);
+    'seen-time': seenAt,
+    'active-time': activeAt,
+    'pel-count': pending.size,
+    pending: listPending(group, pending, options, () => []),
+  });
 }
 
 /** Lists pending entries: the id, the columns from `more`, the delivery time and the count. */

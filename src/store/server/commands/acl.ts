@@ -8,7 +8,7 @@ import { NOT_FROM_SCRIPTS, NOT_INTEGER, wrongArity } from '../../commands/errors
 import { describeDenial } from '../../commands/permissions.js';
 import { CATEGORIES } from '../../commands/spec.js';
 import type { Selector } from '../../machine/acl/selector.js';
-import { DoubleReply, ErrorReply, OK, type Reply, SetReply } from '../../resp/reply.js';
+import { DoubleReply, ErrorReply, mapReply, OK, type Reply, SetReply } from '../../resp/reply.js';
 import { deleteUsersCommand, setUserCommand, withHash } from '../acl/user-writes.js';
 import type { Client } from '../client.js';
 import { DEFERRED, type ServerCommand, type ServerResult } from '../command.js';
@@ -17,7 +17,7 @@ import type { AclLogEntry } from '../monitoring/acl-log.js';
 import type { Server } from '../server.js';
 import { operatorRefusal } from '../settings/access.js';
 import { forwardChange, forwardsChanges } from '../sharding/forwarding.js';
-import { ADMIN, mapReply, NO_SCRIPT, refusal, rowsOf } from './row.js';
+import { ADMIN, NO_SCRIPT, refusal, rowsOf } from './row.js';
 
 const row = rowsOf('server');
 

@@ -4,13 +4,13 @@
 import { reasonOf } from '../../../base/errors.js';
 import type { DataCopy } from '../../backup/copy.js';
 import { NOT_IN_MULTI } from '../../commands/errors.js';
-import { ErrorReply, type Reply } from '../../resp/reply.js';
+import { ErrorReply, mapReply, type Reply } from '../../resp/reply.js';
 import type { Client } from '../client.js';
 import { DEFERRED, type ServerCommand, type ServerResult } from '../command.js';
 import { passReadBarrier } from '../read-barrier.js';
 import type { Server } from '../server.js';
 import { operatorRefusal } from '../settings/access.js';
-import { ADMIN, mapReply, refusal, rowsOf } from './row.js';
+import { ADMIN, refusal, rowsOf } from './row.js';
 
 const row = rowsOf('server');
 

@@ -6,7 +6,14 @@ import { sha1Hex } from '../../../base/sha1.js';
 import { waitUntil } from '../../../platform/wait-until.js';
 import { integer } from '../../commands/arguments.js';
 import type { CommandFacts, CommandFlag } from '../../commands/spec.js';
-import { MapReply, OK, type Reply, SimpleString, VerbatimReply } from '../../resp/reply.js';
+import {
+  MapReply,
+  mapReply,
+  OK,
+  type Reply,
+  SimpleString,
+  VerbatimReply,
+} from '../../resp/reply.js';
 import type { Client } from '../client.js';
 import { DEFERRED, type Serve, type ServerCommand } from '../command.js';
 import type { Server } from '../server.js';
@@ -18,7 +25,7 @@ import {
   type ViewedShard,
 } from '../sharding/cluster-view.js';
 import { NO_PRIMARY } from '../topology/topology.js';
-import { ALWAYS, mapReply, refusal, rowsOf } from './row.js';
+import { ALWAYS, refusal, rowsOf } from './row.js';
 import { meetShard } from './shards.js';
 
 const row = rowsOf('cluster');

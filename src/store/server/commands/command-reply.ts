@@ -9,8 +9,7 @@ import {
 import { COMMAND_FLAGS, type Command, type CommandLookup } from '../../commands/spec.js';
 import { type SyntaxNode, syntaxTree } from '../../commands/syntax-tree.js';
 import { syntaxOf } from '../../commands/syntaxes.js';
-import { MapReply, type Reply, SetReply, SimpleString } from '../../resp/reply.js';
-import { mapReply } from './row.js';
+import { MapReply, mapReply, type Reply, SetReply, SimpleString } from '../../resp/reply.js';
 
 export function words(list: readonly string[]): SetReply {
   return new SetReply(list.map((word) => new SimpleString(word)));

@@ -4,7 +4,7 @@ import { parseInt64 } from '../../../base/numbers.js';
 import { database, databaseIndex } from '../../commands/arguments.js';
 import { SYNTAX, wrongArity } from '../../commands/errors.js';
 import type { CommandContext, CommandFlag } from '../../commands/spec.js';
-import { ErrorReply, OK, PONG, type Reply, SimpleString } from '../../resp/reply.js';
+import { ErrorReply, mapReply, OK, PONG, type Reply, SimpleString } from '../../resp/reply.js';
 import { recordViolation } from '../acl/denials.js';
 import type { Client } from '../client.js';
 import {
@@ -24,7 +24,7 @@ import { hashOf } from '../settings/access.js';
 import { modeFor } from '../topology/client-port.js';
 import { Tracking } from '../tracking/tracking.js';
 import { stopMonitoring } from './monitor.js';
-import { ALWAYS, mapReply, rowsOf } from './row.js';
+import { ALWAYS, rowsOf } from './row.js';
 
 const RESET = new SimpleString('RESET');
 const WRONG_PASSWORD = new ErrorReply(

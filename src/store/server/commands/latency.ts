@@ -1,11 +1,11 @@
 // LATENCY: events that took longer than the threshold, run times of commands, and a report.
 
-import { MapReply, type Reply, VerbatimReply } from '../../resp/reply.js';
+import { MapReply, mapReply, type Reply, VerbatimReply } from '../../resp/reply.js';
 import type { Client } from '../client.js';
 import type { ServerCommand } from '../command.js';
 import type { LatencyHistogram, LatencySample } from '../monitoring/latency.js';
 import type { Server } from '../server.js';
-import { ADMIN, mapReply, refusal, rowsOf } from './row.js';
+import { ADMIN, refusal, rowsOf } from './row.js';
 
 const row = rowsOf('server');
 

@@ -1,12 +1,12 @@
 // MEMORY without USAGE, which is a data command.
 
-import { DoubleReply, OK, type Reply, VerbatimReply } from '../../resp/reply.js';
+import { DoubleReply, mapReply, OK, type Reply, VerbatimReply } from '../../resp/reply.js';
 import type { Client } from '../client.js';
 import type { ServerCommand } from '../command.js';
 import { humanBytes } from '../info/format.js';
 import { memoryReport } from '../info/process.js';
 import type { Server } from '../server.js';
-import { mapReply, rowsOf } from './row.js';
+import { rowsOf } from './row.js';
 
 const row = rowsOf('server');
 

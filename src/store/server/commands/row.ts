@@ -9,7 +9,7 @@ import {
   rowsOf as dataRowsOf,
   type Run,
 } from '../../commands/spec.js';
-import { ErrorReply, MapReply, type Reply } from '../../resp/reply.js';
+import { ErrorReply } from '../../resp/reply.js';
 import type { DispatchOptions, Serve, ServerCommand } from '../command.js';
 
 /** Flags of most administrative subcommands. */
@@ -56,9 +56,4 @@ export function inScripts(run: Run, level = SCRIPT_SERVER_COMMANDS_LEVEL): Run {
 
 export function refusal(text: string): ErrorReply {
   return new ErrorReply(`ERR ${text}`);
-}
-
-/** The fields of an object as a map reply. */
-export function mapReply(fields: Readonly<Record<string, Reply>>): MapReply {
-  return new MapReply(Object.entries(fields).flat());
 }

@@ -7,6 +7,7 @@ import { formatEndpoint } from '../../../config/endpoint.js';
 import {
   ErrorReply,
   type MapReply,
+  mapReply,
   NULL_ARRAY,
   OK,
   type Reply,
@@ -18,7 +19,7 @@ import type { Server } from '../server.js';
 import { connectedToPort } from '../topology/client-port.js';
 import { NO_PRIMARY, type TopologyMember } from '../topology/topology.js';
 import { ask } from './raft.js';
-import { ADMIN, ALWAYS, mapReply, refusal, rowsOf } from './row.js';
+import { ADMIN, ALWAYS, refusal, rowsOf } from './row.js';
 
 /** The fields that all instances have; values are texts, as in Redis. */
 function instanceFields(

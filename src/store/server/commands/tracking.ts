@@ -3,12 +3,12 @@
 import { argument, integer } from '../../commands/arguments.js';
 import { SYNTAX } from '../../commands/errors.js';
 import type { Args } from '../../commands/spec.js';
-import { type ErrorReply, OK, type Reply, SetReply } from '../../resp/reply.js';
+import { type ErrorReply, mapReply, OK, type Reply, SetReply } from '../../resp/reply.js';
 import type { Client } from '../client.js';
 import type { ServerCommand } from '../command.js';
 import type { Server } from '../server.js';
 import { Tracking, type TrackingOptions } from '../tracking/tracking.js';
-import { mapReply, NO_SCRIPT, refusal, rowsOf } from './row.js';
+import { NO_SCRIPT, refusal, rowsOf } from './row.js';
 
 interface Options {
   redirect: number;
