@@ -3,7 +3,6 @@
 // DIVERGES: times are capped at 2^53 - 1 ms (the year 287396).
 
 import { INT64_MAX, INT64_MIN } from '../../base/numbers.js';
-import type { ErrorReply } from '../resp/reply.js';
 import { int64 } from './arguments.js';
 import { invalidExpire } from './errors.js';
 
@@ -23,9 +22,7 @@ export const EXPIRY_OPTIONS = new Map<string, { unit: TimeUnit; relative: boolea
  * The result may be in the past. Throws if it is not an int64.
  */
 export function deadline(command: string, text: string, unit: TimeUnit, base: number): number {
-  const value = int64(text);
-  if (typeof value === 'number' && Math.abs(value) < 2 ** 43) return value * unit + base;
-  return exactDeadline(BigInt(value), unit, base, invalidExpire(command));
+  return deadlineOf(command, int64(text), unit, base);
 }
 
 /** Like `deadline`, but rejects arguments that are not positive, as SET and GETEX do. */
@@ -37,15 +34,15 @@ export function futureDeadline(
 ): number {
   const value = int64(text);
   if (value <= 0) throw invalidExpire(command);
-  if (typeof value === 'number' && value < 2 ** 43) return value * unit + base;
-  return exactDeadline(BigInt(value), unit, base, invalidExpire(command));
+  return deadlineOf(command, value, unit, base);
 }
 
-function exactDeadline(value: bigint, unit: TimeUnit, base: number, error: ErrorReply): number {
-  const scaled = value * BigInt(unit);
-  if (scaled > INT64_MAX || scaled < INT64_MIN) throw error;
+function deadlineOf(command: string, value: number | bigint, unit: TimeUnit, base: number): number {
+  if (typeof value === 'number' && Math.abs(value) < 2 ** 43) return value * unit + base;
+  const scaled = BigInt(value) * BigInt(unit);
+  if (scaled > INT64_MAX || scaled < INT64_MIN) throw invalidExpire(command);
   const expiryTimestamp = scaled + BigInt(base);
-  if (expiryTimestamp > INT64_MAX) throw error;
+  if (expiryTimestamp > INT64_MAX) throw invalidExpire(command);
   const limit = Number.MAX_SAFE_INTEGER;
   return Math.max(-limit, Math.min(limit, Number(expiryTimestamp)));
 }

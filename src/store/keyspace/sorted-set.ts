@@ -168,9 +168,7 @@ export class SortedSetValue extends MutableValue {
       yield* this.#members.forward();
       return;
     }
-    const members: string[] = [];
-    const scores: number[] = [];
-    this.collect(0, this.size, members, scores);
+    const { members, scores } = this.scanAll();
     for (let i = 0; i < members.length; i++) yield [members[i]!, scores[i]!];
   }
 

@@ -1,5 +1,6 @@
 // Decodes MessagePack to Lua values. Every length is checked against the input.
 
+import { putLatin1, viewOf } from '../../base/latin1.js';
 import type { LuaVm } from './lua-vm.js';
 
 const FUEL_PER_VALUE = 10;
@@ -7,7 +8,8 @@ const FUEL_PER_VALUE = 10;
 const DEPTH_MAX = 1000;
 const TOO_DEEP = 'too many return values at once; use unpack_one or unpack_limit instead.';
 
-const scratch = new DataView(new ArrayBuffer(8));
+const scratchBytes = Buffer.alloc(8);
+const scratch = viewOf(scratchBytes);
 
 /** Formats followed by a number of fixed size, and how to read it. */
 const NUMBER_FORMATS: ReadonlyMap<number, readonly [size: number, read: () => number]> = new Map([
@@ -73,7 +75,7 @@ export class MessageReader {
   #readPrefixed(first: number, depth: number): void {
     const number = NUMBER_FORMATS.get(first);
     if (number !== undefined) {
-      this.#readIntoScratch(number[0]);
+      putLatin1(scratchBytes, 0, this.#readBytes(number[0]));
       this.#vm.lua.lua_pushnumber(this.#luaState, number[1]());
       return;
     }
@@ -111,10 +113,5 @@ export class MessageReader {
     const part = this.#input.slice(this.at, end);
     this.at = end;
     return part;
-  }
-
-  #readIntoScratch(count: number): void {
-    const bytes = this.#readBytes(count);
-    for (let i = 0; i < count; i++) scratch.setUint8(i, bytes.charCodeAt(i));
   }
 }

@@ -1,6 +1,7 @@
 // The Lua library `cmsgpack`, compatible with lua-cmsgpack 0.4.0 in Redis: MessagePack for nil,
 // booleans, numbers, strings and tables. Tables nested deeper than 16 levels are packed as nil.
 
+import { latin1, viewOf } from '../../base/latin1.js';
 import { MessageReader } from './cmsgpack-decode.js';
 import type { Library } from './library.js';
 import { LUA_TBOOLEAN, LUA_TNIL, LUA_TNUMBER, LUA_TSTRING, LUA_TTABLE } from './lua-api.js';
@@ -9,7 +10,8 @@ import type { LuaVm } from './lua-vm.js';
 const FUEL_PER_VALUE = 10;
 const NESTING_MAX = 16;
 
-const scratch = new DataView(new ArrayBuffer(8));
+const scratchBytes = Buffer.alloc(8);
+const scratch = viewOf(scratchBytes);
 
 export function cmsgpack(vm: LuaVm): Library {
   const unpack = (state: number, limit: number, offset: number, withOffset: boolean): number => {
@@ -118,10 +120,10 @@ function packNumber(value: number): string {
   }
   if (Math.fround(value) === value) {
     scratch.setFloat32(0, value);
-    return `\xca${scratchText(4)}`;
+    return `\xca${latin1(scratchBytes, 0, 4)}`;
   }
   scratch.setFloat64(0, value);
-  return `\xcb${scratchText(8)}`;
+  return `\xcb${latin1(scratchBytes, 0, 8)}`;
 }
 
 function packUnsigned(value: number): string {
@@ -130,7 +132,7 @@ function packUnsigned(value: number): string {
   if (value <= 0xffff) return `\xcd${uint16(value)}`;
   if (value <= 0xffffffff) return `\xce${uint32(value)}`;
   scratch.setBigUint64(0, BigInt(value));
-  return `\xcf${scratchText(8)}`;
+  return `\xcf${latin1(scratchBytes, 0, 8)}`;
 }
 
 function packNegative(value: number): string {
@@ -139,13 +141,7 @@ function packNegative(value: number): string {
   if (value >= -32768) return `\xd1${uint16(value & 0xffff)}`;
   if (value >= -(2 ** 31)) return `\xd2${uint32(value >>> 0)}`;
   scratch.setBigInt64(0, BigInt(value));
-  return `\xd3${scratchText(8)}`;
-}
-
-function scratchText(count: number): string {
-  let text = '';
-  for (let i = 0; i < count; i++) text += String.fromCharCode(scratch.getUint8(i));
-  return text;
+  return `\xd3${latin1(scratchBytes, 0, 8)}`;
 }
 
 function containerHeader(count: number, small: number, wide: string): string {

@@ -103,16 +103,19 @@ function parseRequest(
   for (let i = 1; i <= count; i++) sources.push(readSource(context, args[countAt + i]!));
   const request: Request = { sources, combine: sumScores, withScores: false, limit: 0 };
   const canWeigh = form.operation !== 'difference' && form.purpose !== 'count';
-  for (let at = countAt + count + 1; at < args.length; ) {
+  for (let at = countAt + count + 1; at < args.length; at++) {
     const word = args[at]!.toLowerCase();
-    if (canWeigh && (word === 'weights' || word === 'aggregate')) {
-      at = word === 'weights' ? parseWeights(args, at, request) : parseAggregate(args, at, request);
+    if (canWeigh && word === 'weights') {
+      if (at + count >= args.length) throw SYNTAX;
+      for (const source of sources) source.weight = double(args[++at]!, WEIGHT_NOT_FLOAT);
+    } else if (canWeigh && word === 'aggregate') {
+      const combine = AGGREGATES.get(argument(args, ++at).toLowerCase());
+      if (combine === undefined) throw SYNTAX;
+      request.combine = combine;
     } else if (form.purpose === 'reply' && word === 'withscores') {
       request.withScores = true;
-      at++;
     } else if (form.purpose === 'count' && word === 'limit') {
-      request.limit = nonNegative(argument(args, at + 1), NEGATIVE_LIMIT);
-      at += 2;
+      request.limit = nonNegative(argument(args, ++at), NEGATIVE_LIMIT);
     } else {
       throw SYNTAX;
     }
@@ -128,22 +131,6 @@ function sourcesOfResult(operation: Operation, sources: readonly Source[]): read
   if (operation === 'union') return sources;
   if (operation === 'difference') return [sources[0]!];
   return [sources.reduce((a, b) => (sizeOf(b) < sizeOf(a) ? b : a))];
-}
-
-function parseWeights(args: Args, at: number, request: Request): number {
-  const { sources } = request;
-  if (args.length - at < sources.length + 1) throw SYNTAX;
-  for (let i = 0; i < sources.length; i++) {
-    sources[i]!.weight = double(args[at + 1 + i]!, WEIGHT_NOT_FLOAT);
-  }
-  return at + 1 + sources.length;
-}
-
-function parseAggregate(args: Args, at: number, request: Request): number {
-  const combine = AGGREGATES.get(argument(args, at + 1).toLowerCase());
-  if (combine === undefined) throw SYNTAX;
-  request.combine = combine;
-  return at + 2;
 }
 
 function union(request: Request, scores: CombinedScores): void {
@@ -190,12 +177,7 @@ function difference(request: Request, scores: CombinedScores): void {
   countEdits(scores.size);
 }
 
-const OPERATIONS: Readonly<Record<Operation, (request: Request, scores: CombinedScores) => void>> =
-  {
-    union,
-    intersection,
-    difference,
-  };
+const OPERATIONS = { union, intersection, difference };
 
 function combine(context: CommandContext, operation: Operation, request: Request): CombinedScores {
   const scores = new CombinedScores(context);
