@@ -1,9 +1,6 @@
 // The pops that wait for an element: BLPOP BRPOP BLMPOP BLMOVE BRPOPLPUSH BZPOPMIN BZPOPMAX BZMPOP.
 
-import type { Database } from '../keyspace/database.js';
-import { ListValue } from '../keyspace/list.js';
-import { SortedSetValue } from '../keyspace/sorted-set.js';
-import { type ErrorReply, NULL_ARRAY, type Reply } from '../resp/reply.js';
+import { NULL_ARRAY, type Reply } from '../resp/reply.js';
 import { seconds } from './arguments.js';
 import { parsePop } from './collection-arguments.js';
 import { asCommand, asPop, asPopFrom, LIST_POPS, SCORE_POPS } from './effects.js';
@@ -22,30 +19,26 @@ import {
 import { popFirstSortedSet, popMembers, SCORE_ENDS, type ScoreEnd } from './sorted-sets/pops.js';
 import { type Args, type Command, type CommandContext, type Run, rowsOf } from './spec.js';
 import { editList, editSortedSet } from './typed-lookup.js';
+import { elementCount } from './working-memory.js';
 
 // Wait conditions. All commands that block on the same value type share a wait queue.
 
 type WaitSource = Pick<KeyWait, 'queue' | 'supply' | 'isReturnable'>;
 
-const LIST_SOURCE: WaitSource = {
-  isReturnable: true,
-  queue: 'list',
-  supply(name: string, db: Database, now: number): number | ErrorReply {
-    const value = db.peek(name, now);
-    if (value === undefined) return 0;
-    return value instanceof ListValue ? value.length : WRONG_TYPE;
-  },
-};
+function waitSource(queue: string, type: 'list' | 'zset'): WaitSource {
+  return {
+    isReturnable: true,
+    queue,
+    supply(name, db, now) {
+      const value = db.peek(name, now);
+      if (value === undefined) return 0;
+      return typeof value === 'object' && value.type === type ? elementCount(value) : WRONG_TYPE;
+    },
+  };
+}
 
-const SORTED_SET_SOURCE: WaitSource = {
-  isReturnable: true,
-  queue: 'sorted set',
-  supply(name: string, db: Database, now: number): number | ErrorReply {
-    const value = db.peek(name, now);
-    if (value === undefined) return 0;
-    return value instanceof SortedSetValue ? value.size : WRONG_TYPE;
-  },
-};
+const LIST_SOURCE = waitSource('list', 'list');
+const SORTED_SET_SOURCE = waitSource('sorted set', 'zset');
 
 /** `key [key ...] timeout` */
 function waitsForAnyKey(supplier: WaitSource): KeyWaitFactory {

@@ -21,23 +21,12 @@ export interface PackingLimits {
   sparseSketchBytes: number;
 }
 
-const LIMITS_BY_PARAMETER = {
-  'hash-max-listpack-entries': 'hashEntries',
-  'hash-max-listpack-value': 'hashValueBytes',
-  'set-max-intset-entries': 'setIntegers',
-  'set-max-listpack-entries': 'setEntries',
-  'set-max-listpack-value': 'setValueBytes',
-  'zset-max-listpack-entries': 'sortedSetEntries',
-  'zset-max-listpack-value': 'sortedSetValueBytes',
-} as const;
-
 /** DIVERGES: Redis allows larger nodes, but finding an entry in a node takes linear time. */
 const STREAM_NODE_BYTES_MAX = 2 ** 20;
 
 /** Beyond this size, the dense encoding is smaller. */
 const SPARSE_HLL_BYTES_MAX = 12_304;
 
-const LIST_SIZE_PARAMETER = 'list-max-listpack-size';
 /** The byte limits that list-max-listpack-size -1 to -5 select. */
 const LIST_BYTES = [4096, 8192, 16_384, 32_768, 65_536] as const;
 /** The byte limit if list-max-listpack-size is an element count. */
@@ -47,34 +36,26 @@ const VALUE_BYTES_MAX = 4096;
 
 /** Derives the limits from the CONFIG parameters, which `value` looks up. */
 export function packingLimits(value: (name: string) => number): PackingLimits {
-  const limits = Object.fromEntries(
-    Object.entries(LIMITS_BY_PARAMETER).map(([name, limit]) => {
-      const most = name.endsWith('entries') ? ENTRIES_MAX / 2 : VALUE_BYTES_MAX;
-      return [limit, Math.min(value(name), most)];
-    }),
-  ) as Omit<PackingLimits, keyof ListLimits | keyof StreamLimits | 'sparseSketchBytes'>;
+  const entries = (name: string): number => Math.min(value(name), ENTRIES_MAX / 2);
+  const valueBytes = (name: string): number => Math.min(value(name), VALUE_BYTES_MAX);
+  // For streams, 0 stands for no limit.
+  const streamLimit = (name: string): number => value(name) || Number.POSITIVE_INFINITY;
   return {
-    ...limits,
-    ...listLimits(value(LIST_SIZE_PARAMETER)),
-    ...streamLimits(value),
+    hashEntries: entries('hash-max-listpack-entries'),
+    hashValueBytes: valueBytes('hash-max-listpack-value'),
+    setIntegers: entries('set-max-intset-entries'),
+    setEntries: entries('set-max-listpack-entries'),
+    setValueBytes: valueBytes('set-max-listpack-value'),
+    sortedSetEntries: entries('zset-max-listpack-entries'),
+    sortedSetValueBytes: valueBytes('zset-max-listpack-value'),
+    ...listLimits(value('list-max-listpack-size')),
+    streamNodeBytes: Math.min(streamLimit('stream-node-max-bytes'), STREAM_NODE_BYTES_MAX),
+    streamNodeEntries: streamLimit('stream-node-max-entries'),
     sparseSketchBytes: Math.min(value('hll-sparse-max-bytes'), SPARSE_HLL_BYTES_MAX),
   };
 }
 
-type StreamLimits = Pick<PackingLimits, 'streamNodeBytes' | 'streamNodeEntries'>;
-
-/** 0 stands for no limit. */
-function streamLimits(value: (name: string) => number): StreamLimits {
-  const bytes = value('stream-node-max-bytes') || STREAM_NODE_BYTES_MAX;
-  return {
-    streamNodeBytes: Math.min(bytes, STREAM_NODE_BYTES_MAX),
-    streamNodeEntries: value('stream-node-max-entries') || Number.POSITIVE_INFINITY,
-  };
-}
-
-type ListLimits = Pick<PackingLimits, 'listBytes' | 'listEntries'>;
-
-function listLimits(size: number): ListLimits {
+function listLimits(size: number): Pick<PackingLimits, 'listBytes' | 'listEntries'> {
   if (size >= 0) {
     return {
       listBytes: COUNTED_LIST_BYTES_MAX,

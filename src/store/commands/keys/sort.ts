@@ -116,7 +116,8 @@ function parseOptions(context: CommandContext, args: Args, readOnly: boolean): S
     if (word === 'asc' || word === 'desc') options.descending = word === 'desc';
     else if (word === 'alpha') options.alpha = true;
     else if (word === 'by') {
-      setByPattern(options, args[at]!);
+      options.by = args[at]!;
+      if (wildcardIndex(options.by) < 0) options.keepOrder = true;
       if (!options.keepOrder) checkPatternAccess(context, args, 'BY', at);
     } else if (word === 'get') {
       options.get.push(args[at]!);
@@ -128,11 +129,6 @@ function parseOptions(context: CommandContext, args: Args, readOnly: boolean): S
     } else throw SYNTAX;
   }
   return options;
-}
-
-function setByPattern(options: SortOptions, pattern: string): void {
-  options.by = pattern;
-  if (wildcardIndex(pattern) < 0) options.keepOrder = true;
 }
 
 /** The position of the star, or -1. As in C, the pattern ends at a NUL. */

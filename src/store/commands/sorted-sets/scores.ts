@@ -51,41 +51,23 @@ export function scoreRange(min: string, max: string): RangeFinder {
   });
 }
 
-interface MemberBound {
-  readonly kind: 'lowest' | 'highest' | 'open' | 'closed';
-  readonly member: string;
-}
-
-function parseMemberBound(text: string): MemberBound {
+/** Returns a function that finds the rank at which the range starts, or ends if `isMax`. */
+function parseMemberBound(text: string, isMax: boolean): (sortedSet: SortedSetValue) => number {
+  if (text === '-') return () => 0;
+  if (text === '+') return (sortedSet) => sortedSet.size;
+  const isClosed = text.startsWith('[');
+  if (!isClosed && !text.startsWith('(')) throw NOT_LEX_RANGE;
   const member = text.slice(1);
-  if (text === '-') return { kind: 'lowest', member };
-  if (text === '+') return { kind: 'highest', member };
-  if (text.startsWith('(')) return { kind: 'open', member };
-  if (text.startsWith('[')) return { kind: 'closed', member };
-  throw NOT_LEX_RANGE;
+  const isAfterMember = isMax ? isClosed : !isClosed;
+  if (isAfterMember) return (sortedSet) => sortedSet.firstMemberAbove(member);
+  return (sortedSet) => sortedSet.firstMemberAtLeast(member);
 }
 
 /** Members in byte order from `min` to `max`: `-`, `+`, `[member` or `(member`. */
 export function memberRange(min: string, max: string): RangeFinder {
-  const low = parseMemberBound(min);
-  const high = parseMemberBound(max);
-  return (sortedSet) => ({
-    start: rankOfBound(sortedSet, low, 'open'),
-    end: rankOfBound(sortedSet, high, 'closed'),
-  });
-}
-
-/** The rank of the first member after a bound, or at it if the bound includes it. */
-function rankOfBound(
-  sortedSet: SortedSetValue,
-  bound: MemberBound,
-  beyondWhen: 'open' | 'closed',
-): number {
-  if (bound.kind === 'lowest') return 0;
-  if (bound.kind === 'highest') return sortedSet.size;
-  return bound.kind === beyondWhen
-    ? sortedSet.firstMemberAbove(bound.member)
-    : sortedSet.firstMemberAtLeast(bound.member);
+  const findStart = parseMemberBound(min, false);
+  const findEnd = parseMemberBound(max, true);
+  return (sortedSet) => ({ start: findStart(sortedSet), end: findEnd(sortedSet) });
 }
 
 const SIGNIFICANT_DIGITS = 17;
