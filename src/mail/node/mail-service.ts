@@ -64,10 +64,9 @@ import { openStore } from '../settings/open-store.js';
 import type { MailConfig } from '../settings/settings.js';
 import { configWarnings } from '../settings/warnings.js';
 import { certificateProblem } from '../status/certificate-expiry.js';
-import { addBacklogMetrics } from '../telemetry/backlog-metrics.js';
-import { addKeptMetrics } from '../telemetry/kept-metrics.js';
 import { logRemoved } from '../telemetry/mail-log.js';
 import { addDestinationMetrics, addErasureMetric, SmtpMetrics } from '../telemetry/metrics.js';
+import { addBacklogMetrics, addKeptMetrics } from '../telemetry/queue-metrics.js';
 import { HistoryService } from './history-service.js';
 
 /** The configuration, and the contents of the files that it names. */

@@ -1,32 +1,23 @@
 // Metrics of helios-proxy.
 
-import { Counter, Gauge, Registry } from 'prom-client';
+import { Gauge } from 'prom-client';
+import { MetricRegistry } from '../telemetry/metric-registry.js';
 import type { NodePool } from './node-pool.js';
 
 export class ProxyMetrics {
-  readonly registry = new Registry();
-  readonly moves: Counter;
+  readonly registry = new MetricRegistry();
+  readonly moves = this.registry.counter(
+    'proxy_sessions_moved_total',
+    'Sessions that failed over to another node',
+  );
 
   constructor(pool: Pick<NodePool, 'nodes'>, clients: () => number) {
-    const registers = [this.registry];
-    this.moves = new Counter({
-      name: 'proxy_sessions_moved_total',
-      help: 'Sessions that failed over to another node',
-      registers,
-    });
-    new Gauge({
-      name: 'proxy_sessions_active',
-      help: 'Clients connected now',
-      registers,
-      collect() {
-        this.set(clients());
-      },
-    });
+    this.registry.gauge('proxy_sessions_active', 'Clients connected now', clients);
     const perNode = (name: string, help: string, read: (at: NodePool['nodes'][0]) => number) =>
       new Gauge({
         name,
         help,
-        registers,
+        registers: [this.registry],
         labelNames: ['node'],
         collect() {
           this.reset();

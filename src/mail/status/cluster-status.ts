@@ -1,6 +1,6 @@
 // Cluster status of the SMTP nodes for HTTP, logs and metrics. Metric names match Zetian's.
 
-import { Gauge, type Registry } from 'prom-client';
+import { Gauge } from 'prom-client';
 import type {
   ClusterEvent,
   ClusterNode,
@@ -9,6 +9,7 @@ import type {
 } from '../../client/coordination/view.js';
 import type { Logger } from '../../observe/logger.js';
 import type { ListedSession } from '../receive/sessions.js';
+import type { MetricRegistry } from '../telemetry/metric-registry.js';
 
 export function logEvent(log: Logger, event: ClusterEvent): void {
   if ('node' in event) log.info(EVENT_MESSAGES[event.event], { node: event.node.id });
@@ -69,17 +70,9 @@ export function clusterStatus({ state, nodes, leader }: ClusterView): Record<str
   };
 }
 
-export function addClusterMetrics(registry: Registry, view: () => ClusterView): void {
-  const gauge = (name: string, help: string, read: (from: ClusterView) => number): void => {
-    new Gauge({
-      name: `zetian_cluster_${name}`,
-      help,
-      registers: [registry],
-      collect() {
-        this.set(read(view()));
-      },
-    });
-  };
+export function addClusterMetrics(registry: MetricRegistry, view: () => ClusterView): void {
+  const gauge = (name: string, help: string, read: (from: ClusterView) => number): void =>
+    registry.gauge(`zetian_cluster_${name}`, help, () => read(view()));
   const sum = (fact: string) => (from: ClusterView) =>
     from.nodes.reduce((all, { facts }) => all + (Number(facts[fact]) || 0), 0);
   gauge('nodes_total', 'SMTP nodes, including failed ones', ({ nodes }) => nodes.length);

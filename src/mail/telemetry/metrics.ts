@@ -1,10 +1,11 @@
 // Metrics of an SMTP node. Their names match Elemta's, and all have the label node_id.
 
-import { Counter, Gauge, Histogram, Registry } from 'prom-client';
+import { Gauge } from 'prom-client';
 import type { StoreCalls } from '../../client/connection/call-policy.js';
 import type { QueueUsage } from '../queue/capacity.js';
 import { restrictedDestinations } from '../queue/destination-status.js';
 import type { QueueDepth } from '../queue/queue.js';
+import { MetricRegistry } from './metric-registry.js';
 
 export interface MetricSources {
   readonly storeUp: () => boolean;
@@ -17,118 +18,94 @@ const STORE_BUCKETS = [0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.2
 const DELIVERY_BUCKETS = [0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10, 30, 60, 300];
 
 export class SmtpMetrics {
-  readonly registry = new Registry();
-  readonly connections: Counter;
-  readonly received: Counter;
-  readonly accepted: Counter;
-  readonly rejected: Counter<'code'>;
-  readonly rateLimitHits: Counter<'limit'>;
-  readonly localFallback: Counter;
-  readonly deliveries: Counter<'result'>;
-  readonly recovered: Counter;
-  readonly webhookRequests: Counter<'webhook' | 'result'>;
-  readonly reports = new Counter({
-    name: 'delivery_reports_total',
-    help: 'Reports received for the return domains',
-    labelNames: ['result'] as const,
-    registers: [this.registry],
-  });
-  readonly #commands: Counter<'command'>;
-  readonly #commandErrors: Counter<'command'>;
-  readonly #commandSeconds: Histogram;
-  readonly #deliverySeconds: Histogram;
-  readonly #attempts: Histogram;
+  readonly registry = new MetricRegistry();
+  readonly reports = this.registry.counter(
+    'delivery_reports_total',
+    'Reports received for the return domains',
+    'result',
+  );
+  readonly connections = this.registry.counter(
+    'smtp_connections_total',
+    'SMTP connections accepted',
+  );
+  readonly received = this.registry.counter(
+    'smtp_messages_received_total',
+    'Messages that clients started to send',
+  );
+  readonly accepted = this.registry.counter(
+    'smtp_messages_accepted_total',
+    'Messages answered with 250',
+  );
+  readonly localFallback = this.registry.counter(
+    'rate_limit_local_fallback_total',
+    'Rate limit decisions made locally during store outages',
+  );
+  readonly recovered = this.registry.counter(
+    'queue_leases_recovered_total',
+    'Expired leases that were recovered',
+  );
+  readonly rateLimitHits = this.registry.counter(
+    'rate_limit_hits_total',
+    'Refusals by limit',
+    'limit',
+  );
+  readonly rejected = this.registry.counter(
+    'smtp_messages_rejected_total',
+    'Refusals of connections, senders, recipients and messages by reply code',
+    'code',
+  );
+  readonly deliveries = this.registry.counter('deliveries_total', 'Delivery attempts', 'result');
+  readonly webhookRequests = this.registry.counter(
+    'webhook_requests_total',
+    'Requests that this node sent to webhooks',
+    'webhook',
+    'result',
+  );
+  readonly #commands = this.registry.counter(
+    'valkey_commands_total',
+    'Commands sent to the store',
+    'command',
+  );
+  readonly #commandErrors = this.registry.counter(
+    'valkey_command_errors_total',
+    'Commands that failed or were not answered',
+    'command',
+  );
+  readonly #commandSeconds = this.registry.histogram(
+    'valkey_command_duration_seconds',
+    'Time from sending a command to its reply',
+    STORE_BUCKETS,
+  );
+  readonly #deliverySeconds = this.registry.histogram(
+    'delivery_duration_seconds',
+    'Time of one delivery attempt',
+    DELIVERY_BUCKETS,
+  );
+  readonly #attempts = this.registry.histogram(
+    'delivery_attempts',
+    'Attempts per message that left the queue',
+    [1, 2, 3, 4, 5, 6, 8, 10],
+  );
 
   constructor(nodeId: string) {
     this.registry.setDefaultLabels({ node_id: nodeId });
-    const count = (name: string, help: string): Counter =>
-      new Counter({ name, help, registers: [this.registry] });
-    this.connections = count('smtp_connections_total', 'SMTP connections accepted');
-    this.received = count('smtp_messages_received_total', 'Messages that clients started to send');
-    this.accepted = count('smtp_messages_accepted_total', 'Messages answered with 250');
-    this.localFallback = count(
-      'rate_limit_local_fallback_total',
-      'Rate limit decisions made locally during store outages',
-    );
-    this.recovered = count('queue_leases_recovered_total', 'Expired leases that were recovered');
-    const registers = [this.registry];
-    this.rateLimitHits = new Counter({
-      name: 'rate_limit_hits_total',
-      help: 'Refusals by limit',
-      labelNames: ['limit'],
-      registers,
-    });
-    this.rejected = new Counter({
-      name: 'smtp_messages_rejected_total',
-      help: 'Refusals of connections, senders, recipients and messages by reply code',
-      labelNames: ['code'],
-      registers,
-    });
-    this.deliveries = new Counter({
-      name: 'deliveries_total',
-      help: 'Delivery attempts',
-      labelNames: ['result'],
-      registers,
-    });
-    this.webhookRequests = new Counter({
-      name: 'webhook_requests_total',
-      help: 'Requests that this node sent to webhooks',
-      labelNames: ['webhook', 'result'],
-      registers,
-    });
-    this.#commands = new Counter({
-      name: 'valkey_commands_total',
-      help: 'Commands sent to the store',
-      labelNames: ['command'],
-      registers,
-    });
-    this.#commandErrors = new Counter({
-      name: 'valkey_command_errors_total',
-      help: 'Commands that failed or were not answered',
-      labelNames: ['command'],
-      registers,
-    });
-    this.#commandSeconds = new Histogram({
-      name: 'valkey_command_duration_seconds',
-      help: 'Time from sending a command to its reply',
-      buckets: STORE_BUCKETS,
-      registers,
-    });
-    this.#deliverySeconds = new Histogram({
-      name: 'delivery_duration_seconds',
-      help: 'Time of one delivery attempt',
-      buckets: DELIVERY_BUCKETS,
-      registers,
-    });
-    this.#attempts = new Histogram({
-      name: 'delivery_attempts',
-      help: 'Attempts per message that left the queue',
-      buckets: [1, 2, 3, 4, 5, 6, 8, 10],
-      registers,
-    });
   }
 
   /** Adds the gauges. Their values are read when they are scraped. */
   watch(sources: MetricSources): void {
-    const registers = [this.registry];
-    const gauge = (name: string, help: string, read: () => number): void => {
-      new Gauge({
-        name,
-        help,
-        registers,
-        collect() {
-          this.set(read());
-        },
-      });
-    };
-    gauge('valkey_up', '1 when the store is connected', () => (sources.storeUp() ? 1 : 0));
-    gauge('smtp_connections_active', 'SMTP connections open now', sources.activeConnections);
-    gauge('deliveries_active', 'Deliveries running now', sources.activeDeliveries);
+    const { registry } = this;
+    registry.gauge('valkey_up', '1 when the store is connected', () => (sources.storeUp() ? 1 : 0));
+    registry.gauge(
+      'smtp_connections_active',
+      'SMTP connections open now',
+      sources.activeConnections,
+    );
+    registry.gauge('deliveries_active', 'Deliveries running now', sources.activeDeliveries);
     new Gauge({
       name: 'queue_depth',
       help: 'Messages in the queue of the cluster; absent while the store is down',
       labelNames: ['state'],
-      registers,
+      registers: [registry],
       async collect() {
         this.reset();
         if (!sources.storeUp()) return;
@@ -154,26 +131,26 @@ export class SmtpMetrics {
   }
 }
 
-export function addCapacityMetrics(registry: Registry, use: () => QueueUsage): void {
-  const gauge = (name: string, help: string, read: () => number): void => {
-    new Gauge({
-      name,
-      help,
-      registers: [registry],
-      collect() {
-        this.set(read());
-      },
-    });
-  };
-  gauge('queue_size_bytes', 'Estimated size of the mail queue in the store', () => use().bytes);
-  gauge('queue_max_size_bytes', 'Effective queue.max_size; 0 for no limit', () => use().maxBytes);
-  gauge('queue_full', '1 while new mail gets 452 because the queue or the store is full', () =>
-    Number(use().refusal !== ''),
+export function addCapacityMetrics(registry: MetricRegistry, use: () => QueueUsage): void {
+  registry.gauge(
+    'queue_size_bytes',
+    'Estimated size of the mail queue in the store',
+    () => use().bytes,
+  );
+  registry.gauge(
+    'queue_max_size_bytes',
+    'Effective queue.max_size; 0 for no limit',
+    () => use().maxBytes,
+  );
+  registry.gauge(
+    'queue_full',
+    '1 while new mail gets 452 because the queue or the store is full',
+    () => Number(use().refusal !== ''),
   );
 }
 
 export function addDestinationMetrics(
-  registry: Registry,
+  registry: MetricRegistry,
   store: StoreCalls,
   namespace: string,
 ): void {
@@ -187,29 +164,17 @@ export function addDestinationMetrics(
       this.reset();
       for (const { name, state, cause } of found) {
         // Metrics need no password, so they do not reveal logins or senders.
-        this.set(
-          {
-            destination: name.replace(
-              /(?<=^login) .*(?= at )|(?: as | for sender |\/login:).*/,
-              '',
-            ),
-            state,
-            cause,
-          },
-          1,
+        const destination = name.replace(
+          /(?<=^login) .*(?= at )|(?: as | for sender |\/login:).*/,
+          '',
         );
+        this.set({ destination, state, cause }, 1);
       }
     },
   });
 }
 
-export function addErasureMetric(registry: Registry, countLosses: () => number): void {
-  new Gauge({
-    name: 'mail_data_erased',
-    help: 'Kinds of mail data that a flush has erased, until they are recovered or given up',
-    registers: [registry],
-    collect() {
-      this.set(countLosses());
-    },
-  });
+export function addErasureMetric(registry: MetricRegistry, countLosses: () => number): void {
+  const help = 'Kinds of mail data that a flush has erased, until they are recovered or given up';
+  registry.gauge('mail_data_erased', help, countLosses);
 }

@@ -7,14 +7,13 @@ import { EMPTY_VIEW } from '../../../src/client/coordination/view.js';
 import { PolicyMetrics } from '../../../src/mail/policy/metrics.js';
 import { ProxyMetrics } from '../../../src/mail/proxy/metrics.js';
 import { addClusterMetrics } from '../../../src/mail/status/cluster-status.js';
-import { addBacklogMetrics } from '../../../src/mail/telemetry/backlog-metrics.js';
 import { addHistoryMetrics } from '../../../src/mail/telemetry/history-metrics.js';
-import { addKeptMetrics } from '../../../src/mail/telemetry/kept-metrics.js';
 import {
   addCapacityMetrics,
   addErasureMetric,
   SmtpMetrics,
 } from '../../../src/mail/telemetry/metrics.js';
+import { addBacklogMetrics, addKeptMetrics } from '../../../src/mail/telemetry/queue-metrics.js';
 import { metricsText } from '../../../src/observe/metrics-text.js';
 import { Metrics } from '../../../src/store/metrics/metrics.js';
 import { hasPrograms, run } from '../../harness/programs.js';
