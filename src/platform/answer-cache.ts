@@ -1,4 +1,4 @@
-// A size-bounded TTL cache for the results of asynchronous lookups.
+// A size-bounded TTL cache for the results of asynchronous lookups. Failures are not kept.
 
 import type { Clock } from './clock.js';
 
@@ -29,6 +29,7 @@ export class AnswerCache<T> {
     this.#entries.set(key, { answer, until: now + this.#ttlMs });
     const [oldest = key] = this.#entries.keys();
     if (this.#entries.size > this.#capacity) this.#entries.delete(oldest);
+    answer.catch(() => this.#entries.delete(key));
     return answer;
   }
 }

@@ -5,6 +5,7 @@ import { rootCertificates } from 'node:tls';
 import { reasonOf } from '../../../base/errors.js';
 import type { JobStore } from '../../../client/jobs/store.js';
 import type { Logger } from '../../../observe/logger.js';
+import { AnswerCache } from '../../../platform/answer-cache.js';
 import type { Clock } from '../../../platform/clock.js';
 import type { DnsResolver } from '../../../platform/dns.js';
 import { type MailPlatform, systemMailPlatform } from '../../platform.js';
@@ -48,10 +49,7 @@ export class MtaSts {
   readonly #options: MtaStsOptions;
   readonly #request: MailPlatform['httpRequest'];
   readonly #resolver: DnsResolver;
-  readonly #policyCache = new Map<
-    string,
-    { readonly until: number; policy: Promise<StsPolicy | null> }
-  >();
+  readonly #policyCache: AnswerCache<StsPolicy | null>;
 
   constructor(
     options: MtaStsOptions,
@@ -59,19 +57,13 @@ export class MtaSts {
   ) {
     this.#options = options;
     this.#request = httpRequest;
+    this.#policyCache = new AnswerCache(options.clock, CACHE_TTL_MS, CACHE_ENTRIES_MAX);
     this.#resolver = dns.resolver({ servers: options.dns, timeoutMs: DNS_TIMEOUT_MS, tries: 2 });
   }
 
   /** Null if the domain has no policy. Rejects if the store is unavailable. */
   policyOf(domain: string): Promise<StsPolicy | null> {
-    const { clock } = this.#options;
-    const known = this.#policyCache.get(domain);
-    if (known !== undefined && known.until > clock.monotonic()) return known.policy;
-    if (this.#policyCache.size >= CACHE_ENTRIES_MAX) this.#policyCache.clear();
-    const policy = this.#loadPolicy(domain);
-    this.#policyCache.set(domain, { until: clock.monotonic() + CACHE_TTL_MS, policy });
-    policy.catch(() => this.#policyCache.delete(domain));
-    return policy;
+    return this.#policyCache.to(domain, () => this.#loadPolicy(domain));
   }
 
   async #loadPolicy(domain: string): Promise<StsPolicy | null> {

@@ -8,6 +8,7 @@ import { isIP } from 'node:net';
 import { reasonOf } from '../../../base/errors.js';
 import { canonicalIp } from '../../../base/ip-address.js';
 import { formatEndpoint } from '../../../config/endpoint.js';
+import { AnswerCache } from '../../../platform/answer-cache.js';
 import type { AddressRecord, DnsResolver } from '../../../platform/dns.js';
 import { type MailPlatform, systemMailPlatform } from '../../platform.js';
 import { kindOfReply, UNANSWERED } from '../replies/refusal.js';
@@ -67,10 +68,7 @@ export function formatMxHost({ name, address, port }: MxHost): string {
 type LookupPlatform = Pick<MailPlatform, 'clock' | 'dns' | 'interfaces'>;
 
 export class MxLookup {
-  readonly #mxNameCache = new Map<
-    string,
-    { readonly until: number; readonly records: Promise<MxRecord[]> }
-  >();
+  readonly #mxNameCache: AnswerCache<MxRecord[]>;
   readonly #options: MxLookupOptions;
   readonly #platform: LookupPlatform;
   readonly #resolver: DnsResolver;
@@ -78,6 +76,7 @@ export class MxLookup {
   constructor(options: MxLookupOptions, platform: LookupPlatform = systemMailPlatform) {
     this.#platform = platform;
     this.#options = options;
+    this.#mxNameCache = new AnswerCache(platform.clock, NAMES_CACHE_MS, NAMES_CACHE_MAX);
     const timeoutMs = Math.ceil(Math.min(options.timeoutMs, 10_000) / DNS_TRIES);
     this.#resolver = platform.dns.resolver({ servers: options.dns, timeoutMs, tries: DNS_TRIES });
   }
@@ -126,18 +125,11 @@ export class MxLookup {
   }
 
   #cachedMx(domain: string): Promise<MxRecord[]> {
-    const now = this.#platform.clock.monotonic();
-    const cached = this.#mxNameCache.get(domain);
-    if (cached !== undefined && now < cached.until) return cached.records;
-    const records = this.#lookUpMx(domain).then((found) =>
-      found
+    return this.#mxNameCache.to(domain, async () =>
+      (await this.#lookUpMx(domain))
         .map(({ exchange, priority }) => ({ exchange: exchange.toLowerCase(), priority }))
         .sort((a, b) => a.priority - b.priority || (a.exchange < b.exchange ? -1 : 1)),
     );
-    if (this.#mxNameCache.size >= NAMES_CACHE_MAX) this.#mxNameCache.clear();
-    this.#mxNameCache.set(domain, { until: now + NAMES_CACHE_MS, records });
-    records.catch(() => this.#mxNameCache.delete(domain));
-    return records;
   }
 
   #expiryOf(ttl = TTL_SECONDS_DEFAULT): number {
