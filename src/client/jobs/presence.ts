@@ -3,16 +3,15 @@
 
 import type { Clock, Timer } from '../../platform/clock.js';
 import { writeEvenIfFull } from './full-store.js';
+import { entriesOfHash } from './hash-scan.js';
 import type { QueueKeys } from './keys.js';
-import { entropyOf, type JobStore, storeTime } from './store.js';
+import { entropyOf, type JobStore, type StoreCommands, storeTime } from './store.js';
 
 export interface WorkerInfo {
   readonly name: string;
   /** Ids of the worker's current jobs, at most 100. */
   readonly jobs: readonly string[];
 }
-
-type Commands = Pick<JobStore, 'command'>;
 
 const HEARTBEAT_MS = 10_000;
 /** A worker is considered dead after this long without a heartbeat. */
@@ -100,14 +99,10 @@ export class Presence {
   }
 }
 
-export async function workersOf(store: Commands, keys: QueueKeys): Promise<WorkerInfo[]> {
+export async function workersOf(store: StoreCommands, keys: QueueKeys): Promise<WorkerInfo[]> {
   const [now, reply] = await Promise.all([storeNow(store), store.command('hgetall', keys.workers)]);
-  // ioredis converts HGETALL replies to objects.
-  const texts = Array.isArray(reply)
-    ? (reply as string[]).filter((_, at) => at % 2 === 1)
-    : Object.values(reply as Record<string, string>);
-  return texts
-    .flatMap((text) => parseHeartbeat(text, now))
+  return entriesOfHash(reply)
+    .flatMap(([, text]) => parseHeartbeat(text, now))
     .sort((a, b) => (a.name < b.name ? -1 : 1));
 }
 
@@ -121,6 +116,6 @@ function parseHeartbeat(text: string, now: number): WorkerInfo[] {
   }
 }
 
-async function storeNow(store: Commands): Promise<number> {
+async function storeNow(store: StoreCommands): Promise<number> {
   return Math.floor((await storeTime(store)) / 1_000) * 1_000;
 }

@@ -7,9 +7,7 @@ import type { KeyName, QueueKeys } from './keys.js';
 import { HELD_UNTIL, RECENT_MINUTES } from './lua.js';
 import { type WorkerInfo, workersOf } from './presence.js';
 import { type JobRecord, loadData, loadMovedData, loadStates, PAYLOAD_OFFSET } from './records.js';
-import { type JobStore, storeTime } from './store.js';
-
-type Commands = Pick<JobStore, 'command'>;
+import { type StoreCommands, storeTime } from './store.js';
 
 export interface QueueStats {
   /** Jobs that can be leased now, subject to limits. */
@@ -131,10 +129,10 @@ export function requireJobState(place: JobState): void {
 }
 
 export class QueueView<Payload = unknown> {
-  protected readonly store: Commands;
+  protected readonly store: StoreCommands;
   protected readonly keys: QueueKeys;
 
-  constructor(store: Commands, keys: QueueKeys) {
+  constructor(store: StoreCommands, keys: QueueKeys) {
     this.store = store;
     this.keys = keys;
   }

@@ -2,9 +2,7 @@
 
 import type { Job, StoredData } from './job.js';
 import type { QueueKeys } from './keys.js';
-import type { JobStore } from './store.js';
-
-type Commands = Pick<JobStore, 'command'>;
+import type { StoreCommands } from './store.js';
 
 export interface JobRecord {
   readonly isDead: boolean;
@@ -88,7 +86,7 @@ function readData(text: string | null): StoredData | null {
 
 /** Loads state records in the order of `ids`, with null for missing or malformed records. */
 export async function loadStates(
-  store: Commands,
+  store: StoreCommands,
   keys: QueueKeys,
   ids: readonly string[],
 ): Promise<(JobRecord | null)[]> {
@@ -102,7 +100,7 @@ export function readStates(texts: readonly (string | null)[]): (JobRecord | null
 
 /** The data of jobs in the order of their ids; null where they are missing or damaged. */
 export async function loadData(
-  store: Commands,
+  store: StoreCommands,
   keys: QueueKeys,
   ids: readonly string[],
   states: readonly (JobRecord | null)[],
@@ -128,7 +126,7 @@ export async function loadData(
  * can happen between the reads of both. Returns such data for the `missing` indexes into `ids`.
  */
 export async function loadMovedData(
-  store: Commands,
+  store: StoreCommands,
   keys: QueueKeys,
   ids: readonly string[],
   missing: readonly number[],

@@ -1,5 +1,6 @@
 // Recovers from queue keys that another program has overwritten.
 
+import { scanHash } from './hash-scan.js';
 import type { QueueKeys } from './keys.js';
 import * as lua from './lua/texts.js';
 import { script } from './lua.js';
@@ -27,12 +28,6 @@ export async function forEachJobBatch(
   keys: QueueKeys,
   run: (ids: readonly string[]) => Promise<unknown>,
 ): Promise<void> {
-  let cursor = '0';
-  do {
-    const page = await store.command('hscan', keys.named('state'), cursor, 'COUNT', 500);
-    const [next, pairs] = page as [string, string[]];
-    cursor = String(next);
-    const ids = pairs.filter((_, at) => at % 2 === 0);
-    if (ids.length > 0) await run(ids);
-  } while (cursor !== '0');
+  for await (const page of scanHash(store, keys.named('state'), 500))
+    await run(page.map(([id]) => id));
 }

@@ -1,6 +1,7 @@
 // Stores a queue's schedules and the time of each schedule's last run. Processes claim a run by
 // compare-and-set on that time, so each run enqueues exactly one job.
 
+import { entriesOfHash } from './hash-scan.js';
 import type { PreparedJob } from './job.js';
 import type { QueueKeys } from './keys.js';
 import * as lua from './lua/texts.js';
@@ -69,19 +70,10 @@ function hasSameTimes(known: string | null, plan: SchedulePlan): boolean {
   return timesOf(parsePlan(known ?? '') ?? {}) === timesOf(plan);
 }
 
-function parseHashReply(settings: unknown): Map<string, string> {
-  // ioredis converts HGETALL replies to objects.
-  return Array.isArray(settings)
-    ? new Map(
-        (settings as string[]).flatMap((name, at) => (at % 2 ? [] : [[name, settings[at + 1]]])),
-      )
-    : new Map(Object.entries(settings as Record<string, string>));
-}
-
 /** The unparsed plans in the reply to HGETALL, by schedule name. */
 export function planTextsIn(settings: unknown): Map<string, string> {
   const texts = new Map<string, string>();
-  for (const [field, text] of parseHashReply(settings)) {
+  for (const [field, text] of entriesOfHash(settings)) {
     if (field.startsWith(PLAN_PREFIX)) texts.set(field.slice(PLAN_PREFIX.length), text);
   }
   return texts;
@@ -89,7 +81,7 @@ export function planTextsIn(settings: unknown): Map<string, string> {
 
 /** The schedules in the reply to HGETALL, without damaged ones. */
 export function parseSchedules(settings: unknown): ListedSlot[] {
-  const fields = parseHashReply(settings);
+  const fields = new Map(entriesOfHash(settings));
   return [...fields]
     .filter(([field]) => field.startsWith(PLAN_PREFIX))
     .flatMap(([field, text]) => {

@@ -39,6 +39,8 @@ export interface JobStore {
   readonly lifecycle?: CloseNotifier;
 }
 
+export type StoreCommands = Pick<JobStore, 'command'>;
+
 type StoreTraits = Required<
   Pick<JobStore, 'clock' | 'entropy' | 'isAlone' | 'isView' | 'lifecycle'>
 >;

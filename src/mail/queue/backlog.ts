@@ -1,7 +1,7 @@
 // What `doctor`, the metrics and the dashboard read about mail that does not leave.
 
 import { JobQueue } from '../../client/jobs/queue.js';
-import { type JobStore, storeTime } from '../../client/jobs/store.js';
+import { type JobStore, type StoreCommands, storeTime } from '../../client/jobs/store.js';
 import { MESSAGE_QUEUE } from '../queue-layout.js';
 import { type MailBacklog, QueueCensus } from './census.js';
 import {
@@ -11,8 +11,6 @@ import {
   readAllFigures,
 } from './destination-figures.js';
 
-type Commands = Pick<JobStore, 'command'>;
-
 /** Counts the messages by their state as jobs. */
 export function messageStats(
   store: JobStore,
@@ -21,13 +19,13 @@ export function messageStats(
   return new JobQueue(store, MESSAGE_QUEUE, { prefix: namespace }).admin.stats();
 }
 
-export function readBacklog(store: Commands, namespace: string): Promise<MailBacklog> {
+export function readBacklog(store: StoreCommands, namespace: string): Promise<MailBacklog> {
   return new QueueCensus(store, namespace).read('backlog');
 }
 
 /** The destinations that reject all mail. The one with most failures comes first. */
 export async function readRejecting(
-  store: Commands,
+  store: StoreCommands,
   namespace: string,
 ): Promise<[name: string, figures: DestinationFigures][]> {
   const [now, figures] = await Promise.all([storeTime(store), readAllFigures(store, namespace)]);

@@ -4,9 +4,9 @@
 //   <q>figures         hash, destination -> `<version> <DestinationFigures as JSON>`
 //   <q>figure-expiry   zset, destination -> when its record is deleted
 
-import type { JobStore } from '../../client/jobs/store.js';
+import { scanHash } from '../../client/jobs/hash-scan.js';
+import type { StoreCommands } from '../../client/jobs/store.js';
 import { QueueLayout } from '../queue-layout.js';
-import { scanHash } from './hash-scan.js';
 import type { OutcomeCounts } from './mail-entry.js';
 import {
   DEFERRED_MAILBOXES,
@@ -15,8 +15,6 @@ import {
   type RefusalRun,
   refusedSince,
 } from './refusal-runs.js';
-
-type Commands = Pick<JobStore, 'command'>;
 
 /** The start of an interval in Unix minutes, then its delivered, deferred, failed and complaints. */
 type CountBucket = readonly [number, number, number, number, number];
@@ -197,7 +195,7 @@ export function parseFigures(record: string | null): DestinationFigures {
 }
 
 export async function readFigures(
-  store: Commands,
+  store: StoreCommands,
   namespace: string,
   names: readonly string[],
 ): Promise<Map<string, DestinationFigures>> {
@@ -208,7 +206,7 @@ export async function readFigures(
 }
 
 export async function readAllFigures(
-  store: Commands,
+  store: StoreCommands,
   namespace: string,
 ): Promise<Map<string, DestinationFigures>> {
   const key = new QueueLayout(namespace).key('figures');

@@ -1,7 +1,7 @@
 // The operator's view of the destinations, for helios-cli, the HTTP APIs and the dashboard. It
 // joins the waiting mail, the nodes' figures, and the scheduler's pauses and throttling.
 
-import { type JobStore, storeTime } from '../../client/jobs/store.js';
+import { type StoreCommands, storeTime } from '../../client/jobs/store.js';
 import { safeText } from '../history/events.js';
 import { type DestinationCounts, noCounts, QueueCensus } from './census.js';
 import {
@@ -21,8 +21,6 @@ import type {
 import { OUTAGE_MESSAGES } from './stalled-mail.js';
 import { readBudgets } from './warm-up-budgets.js';
 
-type Commands = Pick<JobStore, 'command'>;
-
 const RESTRICTIONS_READ_MAX = 25_000;
 /** A provider can have a pause for each of many mailboxes. */
 const RESTRICTIONS_SHOWN_MAX = 5;
@@ -36,7 +34,7 @@ interface DestinationFacts {
 
 /** Lists the `limit` worst destinations that have waiting mail, a restriction or a day's figures. */
 export async function readOverview(
-  store: Commands,
+  store: StoreCommands,
   namespace: string,
   limit: number,
 ): Promise<DestinationOverview> {

@@ -4,12 +4,10 @@
 import { isIP } from 'node:net';
 import { lookAtCluster } from '../../client/coordination/cluster.js';
 import type { ClusterNode } from '../../client/coordination/view.js';
-import { type JobStore, nullIfDenied, storeTime } from '../../client/jobs/store.js';
+import { nullIfDenied, type StoreCommands, storeTime } from '../../client/jobs/store.js';
 import { QueueLayout } from '../queue-layout.js';
 import type { DestinationStatus } from './mail-entry.js';
 import { withoutSource } from './source-groups.js';
-
-type Commands = Pick<JobStore, 'command'>;
 
 /** Prefix of the job groups that the scheduler manages. */
 export const GROUP_PREFIX = '>';
@@ -61,7 +59,7 @@ export interface DeliveringNode {
 
 /** The nodes that deliver mail. */
 export async function deliveringNodes(
-  store: Commands,
+  store: StoreCommands,
   namespace: string,
 ): Promise<DeliveringNode[]> {
   const { nodes } = await lookAtCluster(store, namespace);
@@ -84,7 +82,7 @@ export function nodesWithoutPools(nodes: readonly ClusterNode[]): string[] {
     .flatMap(({ id, facts }) => (facts.source !== undefined && !facts.pools ? id : []));
 }
 
-export async function resumeDestinations(store: Commands, namespace: string): Promise<void> {
+export async function resumeDestinations(store: StoreCommands, namespace: string): Promise<void> {
   const layout = new QueueLayout(namespace);
   const keys = [layout.key('pauses'), layout.key('paused'), layout.key('pause-expiry')];
   // A user who may retry mail may lack the DEL permission. The pauses then expire normally.
@@ -93,7 +91,7 @@ export async function resumeDestinations(store: Commands, namespace: string): Pr
 
 /** Paused entries come first. */
 export async function restrictedDestinations(
-  store: Commands,
+  store: StoreCommands,
   namespace: string,
   entriesMax = ENTRIES_MAX,
 ): Promise<DestinationStatus[]> {
@@ -136,7 +134,11 @@ export function isOfMailbox(scope: string): boolean {
   return scope.startsWith('mailbox ');
 }
 
-async function recordsOf<T>(store: Commands, key: string, names: string[]): Promise<[string, T][]> {
+async function recordsOf<T>(
+  store: StoreCommands,
+  key: string,
+  names: string[],
+): Promise<[string, T][]> {
   const records: [string, T][] = [];
   for (let from = 0; from < names.length; from += RECORDS_PER_COMMAND) {
     const batch = names.slice(from, from + RECORDS_PER_COMMAND);

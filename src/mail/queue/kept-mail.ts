@@ -14,13 +14,13 @@
 //                              if no resend can help
 //   <q>kept-dropped            string, the number of resendable copies recently dropped early
 
+import { scanHash } from '../../client/jobs/hash-scan.js';
 import { queueScript, type Script } from '../../client/jobs/lua.js';
 import { QueueSteps } from '../../client/jobs/steps.js';
 import type { JobStore } from '../../client/jobs/store.js';
 import type { Clock } from '../../platform/clock.js';
 import { QueueLayout } from '../queue-layout.js';
 import { messageIdOf } from './bodies.js';
-import { scanHash } from './hash-scan.js';
 import * as lua from './lua/texts.js';
 
 /** Recipients that failed in one attempt, and that one bounce reports. */

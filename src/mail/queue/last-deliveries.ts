@@ -2,10 +2,8 @@
 // destinations, these times never expire. They are fields of the queue's `counts` hash.
 // Nodes save them periodically, so a delivery costs no further write.
 
-import { type JobStore, storeTime } from '../../client/jobs/store.js';
+import { type StoreCommands, storeTime } from '../../client/jobs/store.js';
 import { QueueLayout } from '../queue-layout.js';
-
-type Commands = Pick<JobStore, 'command'>;
 
 /** All MX hosts count as one next hop, so the configuration bounds the number of fields. */
 const OTHER_HOPS = '*';
@@ -39,11 +37,11 @@ export function lastDirectDelivery(times: ReadonlyMap<string, number>): {
 }
 
 export class LastDeliveries {
-  readonly #store: Commands;
+  readonly #store: StoreCommands;
   readonly #key: string;
   readonly #unsaved = new Map<string, number>();
 
-  constructor(store: Commands, namespace: string) {
+  constructor(store: StoreCommands, namespace: string) {
     this.#store = store;
     this.#key = new QueueLayout(namespace).messages.named('counts');
   }

@@ -5,11 +5,11 @@
 //   <q>logins:batch:<id>    string, the number of the last batch that a LoginCounter has saved
 
 import pLimit from 'p-limit';
+import { scanHash } from '../../client/jobs/hash-scan.js';
 import { script } from '../../client/jobs/lua.js';
 import { entropyOf, type JobStore, storeTime } from '../../client/jobs/store.js';
 import { type LoginScope, loginScopeOf } from '../address/login-scope.js';
 import { QueueLayout } from '../queue-layout.js';
-import { scanHash } from './hash-scan.js';
 import * as lua from './lua/texts.js';
 import type { LoginCounts, LoginStatsPage } from './mail-entry.js';
 

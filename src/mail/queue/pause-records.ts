@@ -1,18 +1,16 @@
 // Finds and deletes single pauses of the scheduler. slot-store.ts describes the keys.
 
-import type { JobStore } from '../../client/jobs/store.js';
+import { scanHash } from '../../client/jobs/hash-scan.js';
+import type { StoreCommands } from '../../client/jobs/store.js';
 import type { LoginScope } from '../address/login-scope.js';
 import { QueueLayout } from '../queue-layout.js';
-import { scanHash } from './hash-scan.js';
 import { withoutSource } from './source-groups.js';
-
-type Commands = Pick<JobStore, 'command'>;
 
 const RECORDS_PER_COMMAND = 500;
 
 /** Also deletes the wider pauses that name the login as their first failure. */
 export async function deleteLoginPauses(
-  store: Commands,
+  store: StoreCommands,
   namespace: string,
   login: LoginScope,
 ): Promise<number> {
@@ -26,7 +24,7 @@ export async function deleteLoginPauses(
 
 /** The fields of the pauses that can hold up a login's mail, by destination. */
 export async function pausesAffecting(
-  store: Commands,
+  store: StoreCommands,
   namespace: string,
   login: LoginScope,
 ): Promise<Map<string, string[]>> {
@@ -42,7 +40,7 @@ export async function pausesAffecting(
 }
 
 export async function deletePauses(
-  store: Commands,
+  store: StoreCommands,
   namespace: string,
   fields: readonly string[],
 ): Promise<void> {
@@ -62,7 +60,7 @@ function isOfLogin(field: string, login: LoginScope): boolean {
 }
 
 /** The JSON of each record, by field. */
-async function readPauses(store: Commands, namespace: string): Promise<Map<string, string>> {
+async function readPauses(store: StoreCommands, namespace: string): Promise<Map<string, string>> {
   const key = new QueueLayout(namespace).key('pauses');
   const records = new Map<string, string>();
   for await (const page of scanHash(store, key, RECORDS_PER_COMMAND)) {

@@ -4,14 +4,12 @@
 
 import type { QueueKeys } from '../../client/jobs/keys.js';
 import { type JobRecord, loadStates, readStates } from '../../client/jobs/records.js';
-import type { JobStore } from '../../client/jobs/store.js';
+import type { StoreCommands } from '../../client/jobs/store.js';
 import { QueueLayout } from '../queue-layout.js';
 import { messageIdOf } from './bodies.js';
 import { PART_BYTES } from './queue.js';
 import { isBounceLane, scopeDigestIn } from './sender-lane.js';
 import { withoutSource } from './source-groups.js';
-
-type Commands = Pick<JobStore, 'command'>;
 
 /** A shorter queue is counted in full. */
 const SAMPLE_JOBS = 500;
@@ -41,7 +39,7 @@ export const EMPTY_QUEUE: MeasuredQueue = {
 };
 
 /** Failed messages are not counted: they have no body, and delivery cannot remove them. */
-export async function queueSize(store: Commands, namespace: string): Promise<MeasuredQueue> {
+export async function queueSize(store: StoreCommands, namespace: string): Promise<MeasuredQueue> {
   const [messages, bodies] = await Promise.all([
     sampleJobs(store, new QueueLayout(namespace).messages),
     sampleJobs(store, new QueueLayout(namespace).bodies),
@@ -72,7 +70,7 @@ export async function queueSize(store: Commands, namespace: string): Promise<Mea
 
 /** The bytes of each job group. A body that several jobs share counts in full for each. */
 export async function bytesByGroup(
-  store: Commands,
+  store: StoreCommands,
   namespace: string,
 ): Promise<Map<string, number>> {
   const { jobs, scale } = await sampleJobs(store, new QueueLayout(namespace).messages);
@@ -95,7 +93,7 @@ function bodyBytes({ data, job }: JobRecord): number {
 
 /** Each job of the sample stands for `scale` jobs of the queue. */
 async function sampleJobs(
-  store: Commands,
+  store: StoreCommands,
   keys: QueueKeys,
 ): Promise<{ jobs: { id: string; state: JobRecord }[]; scale: number }> {
   const key = keys.named('state');

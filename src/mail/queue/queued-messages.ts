@@ -1,11 +1,11 @@
 // Reads the state of every message in the queue, one short page at a time, so that the store serves
 // other clients in between. A queue ID begins with the time of acceptance in every version.
 
+import { scanHash } from '../../client/jobs/hash-scan.js';
 import type { QueueKeys } from '../../client/jobs/keys.js';
 import { HELD_UNTIL } from '../../client/jobs/lua.js';
 import { readState } from '../../client/jobs/records.js';
 import type { JobStore } from '../../client/jobs/store.js';
-import { scanHash } from './hash-scan.js';
 import { timeOfQueueId, WEBHOOK_WAIT_MS } from './queue.js';
 import { isBounceLane } from './sender-lane.js';
 

@@ -1,10 +1,10 @@
 // Reads a large hash in short pages, so that the store serves other clients in between.
 
-import type { JobStore } from '../../client/jobs/store.js';
+import type { StoreCommands } from './store.js';
 
 /** A field may be repeated while the hash shrinks. No page is empty. */
 export async function* scanHash(
-  store: Pick<JobStore, 'command'>,
+  store: StoreCommands,
   key: string,
   pageSize: number,
 ): AsyncGenerator<[field: string, value: string][]> {
@@ -12,9 +12,16 @@ export async function* scanHash(
   do {
     const reply = await store.command('hscan', key, cursor, 'COUNT', pageSize);
     const [next, pairs] = reply as [string, string[]];
-    const page: [string, string][] = [];
-    for (let at = 0; at < pairs.length; at += 2) page.push([pairs[at]!, pairs[at + 1]!]);
+    const page = entriesOfHash(pairs);
     if (page.length > 0) yield page;
     cursor = String(next);
   } while (cursor !== '0');
+}
+
+/** `reply` lists fields and values in turn, or is the object that ioredis makes of HGETALL. */
+export function entriesOfHash(reply: unknown): [field: string, value: string][] {
+  if (!Array.isArray(reply)) return Object.entries(reply as Record<string, string>);
+  const entries: [string, string][] = [];
+  for (let at = 0; at < reply.length; at += 2) entries.push([reply[at], reply[at + 1]]);
+  return entries;
 }
