@@ -3,6 +3,7 @@
 // the job held, and can be repeated safely.
 
 import { OperationalError, reasonOf } from '../../base/errors.js';
+import { batchesOf } from './batches.js';
 import { checkIdentifier } from './job.js';
 import { JsonText } from './json-text.js';
 import { ENQUEUE_COPY, type JobQueue } from './queue.js';
@@ -29,7 +30,7 @@ export async function moveJobs(
   const moved = new Set<string>();
   for (let at = 0; at < ids.length; at += BATCH_JOBS_MAX) {
     const page = ids.slice(at, at + BATCH_JOBS_MAX).map((id) => checkIdentifier('id', id));
-    for (const batch of splitBySize(await from.admin.outlines(page))) {
+    for (const batch of batchesOf(await from.admin.outlines(page), bytesOf, BATCH_BYTES_MAX)) {
       const awaited = await from.admin.areAwaited(idsOf(batch));
       const movable = batch.filter(({ place }, i) => place !== 'leased' && !awaited[i]);
       for (const id of await moveBatch(from, to, movable)) moved.add(id);
@@ -38,19 +39,8 @@ export async function moveJobs(
   return ids.map((id) => moved.has(id));
 }
 
-/** Yields the jobs in batches, none of which is empty. */
-function* splitBySize(jobs: readonly JobOutline[]): Generator<JobOutline[]> {
-  let batch: JobOutline[] = [];
-  let bytes = 0;
-  for (const job of jobs) {
-    batch.push(job);
-    bytes += job.size + (job.parts > 0 ? PART_BYTES : 0);
-    if (bytes < BATCH_BYTES_MAX) continue;
-    yield batch;
-    batch = [];
-    bytes = 0;
-  }
-  if (batch.length > 0) yield batch;
+function bytesOf({ size, parts }: JobOutline): number {
+  return size + (parts > 0 ? PART_BYTES : 0);
 }
 
 /** Corrupt jobs (enqueuedAt 0) cannot move. Nor can awaited jobs: callers watch this queue. */

@@ -4,17 +4,18 @@
 import { nextBackoffMs } from '../../base/backoff.js';
 import { reasonOf } from '../../base/errors.js';
 import { StoreUnavailableError } from '../../client/connection/store.js';
+import { batchesOf } from '../../client/jobs/batches.js';
 import { writeEvenIfFull } from '../../client/jobs/full-store.js';
 import { PARTS_MAX, prepare } from '../../client/jobs/job.js';
 import type { QueueKeys } from '../../client/jobs/keys.js';
-import type { JobStore } from '../../client/jobs/store.js';
-import { entropyOf } from '../../client/jobs/store.js';
+import { FIRST_KEY, queueScript, script } from '../../client/jobs/lua.js';
+import { entropyOf, type JobStore } from '../../client/jobs/store.js';
 import type { Logger } from '../../observe/logger.js';
 import type { Clock, Timer } from '../../platform/clock.js';
 import { settledWithin } from '../../platform/deadline.js';
+import * as lua from '../lua/texts.js';
 import { MESSAGE_QUEUE, QueueLayout } from '../queue-layout.js';
 import { type LegacyMessage, LegacyQueue } from './legacy-queue.js';
-import { prolongMigration, takeOver } from './legacy-scripts.js';
 import {
   JOBS_MAX,
   type MailJob,
@@ -41,6 +42,12 @@ interface PreparedMessage {
   /** True if the body was copied to separate keys instead of being inline. */
   readonly isCopied: boolean;
 }
+
+const prolongMigration = script('mail_former_prolong', lua.prolongMigration);
+const takeOver = queueScript('mail_take_over', lua.takeOver, {
+  LOCK_KEY: FIRST_KEY + 6,
+  MESSAGE_KEY: FIRST_KEY + 7,
+});
 
 const RETRY_MS_MIN = 1_000;
 const RETRY_MS_MAX = 30_000;
@@ -129,7 +136,8 @@ export class LegacyMigration {
     try {
       await writeEvenIfFull(store, 'sadd', `${namespace}queues`, MESSAGE_QUEUE);
       for await (const page of this.#legacy.pages()) {
-        for (const batch of batches(page, bytesOf, BATCH_BYTES)) await this.#migrate(batch, counts);
+        for (const batch of batchesOf(page, bytesOf, BATCH_BYTES))
+          await this.#migrate(batch, counts);
         if (this.#isStopping) return;
       }
     } finally {
@@ -151,7 +159,7 @@ export class LegacyMigration {
     const prepared = found.filter((each) => each !== null);
     const haveBodies = await this.#bodiesOutlastMove(prepared);
     const ready = prepared.filter((_, at) => haveBodies[at]);
-    for (const batch of batches(ready, ({ jobs }) => jobs.length, JOBS_MAX)) {
+    for (const batch of batchesOf(ready, ({ jobs }) => jobs.length, JOBS_MAX)) {
       const letters = await this.#move(batch);
       for (const [at, { message }] of batch.entries()) {
         if (letters[at] === '1') counts[message.place === 'dead' ? 'failed' : 'waiting'] += 1;
@@ -243,25 +251,6 @@ export class LegacyMigration {
 
 function bytesOf({ content }: LegacyMessage): number {
   return Math.min(content?.facts.sizeBytes ?? 0, PART_BYTES) + 1_000;
-}
-
-/** Splits items into batches of total size at most `max`. An oversized item gets its own batch. */
-function* batches<Item>(
-  items: readonly Item[],
-  sizeOf: (item: Item) => number,
-  max: number,
-): Generator<Item[]> {
-  let batch: Item[] = [];
-  let size = 0;
-  for (const item of items) {
-    if (batch.length > 0 && size + sizeOf(item) > max) {
-      yield batch;
-      [batch, size] = [[], 0];
-    }
-    batch.push(item);
-    size += sizeOf(item);
-  }
-  if (batch.length > 0) yield batch;
 }
 
 /** Distributes earlier failures over the jobs, at most RECIPIENTS_MAX per job. */

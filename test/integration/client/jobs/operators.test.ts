@@ -219,7 +219,7 @@ describe.each(SERVERS)('an operator on %s', (_, start) => {
     const all = await addJobs(30, 'x'.repeat(200_000));
     const hold = vi.spyOn(queue.admin, 'hold');
     expect(await moveJobs(queue, other, all)).toEqual(all.map(() => true));
-    expect(hold.mock.calls.map(([batch]) => batch.length)).toEqual([21, 9]);
+    expect(hold.mock.calls.map(([batch]) => batch.length)).toEqual([20, 10]);
   });
 
   it('lists a deleted queue again when it gets a schedule', async () => {
