@@ -67,21 +67,14 @@ export class Delivery {
   #isAborted = false;
 
   constructor(options: DeliveryOptions, scheduler: Scheduler, dispatcher: Dispatcher) {
-    const { queue, routing, clock, maxAgeMs } = options;
     this.#scheduler = scheduler;
     this.#options = options;
     this.#attemptParts = {
-      queue,
-      routing,
-      isPoolRemoved: options.isPoolRemoved,
-      dkim: options.dkim,
+      ...options,
       scheduler,
       dispatcher,
-      clock,
-      maxAgeMs,
-      reportTokens: options.reportTokens,
       isAborted: () => this.#isAborted,
-      confirmLease: (job) => queue.leases.confirm(job, this.leaseMsOf(job)),
+      confirmLease: (job) => options.queue.leases.confirm(job, this.leaseMsOf(job)),
       onFinalDot: (job) => {
         if (this.#isStopping) void this.#extendLease(job);
       },

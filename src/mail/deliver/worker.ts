@@ -64,78 +64,48 @@ export class DeliveryWorker {
 
   constructor(options: DeliveryWorkerOptions) {
     this.#options = options;
-    const { calls, nextHops, source, clock, log, leaseMs, retryScheduleMs } = options;
+    const { calls, queue, routing, nextHops, clock, log, leaseMs, random } = options;
     const record = new TrackRecord(clock);
-    this.#members = new PoolMembers({
-      pools: options.routing.pools,
+    const members = new PoolMembers({
+      pools: routing.pools,
       interfaces: options.interfaces,
       nodes: () => this.#readPeers(),
       record,
-      avoided: options.queue.avoided,
+      avoided: queue.avoided,
     });
-    const peers = (to: Destination): Promise<readonly DeliveringNode[]> =>
-      this.#members.peersOf(to);
-    this.#scheduler = new Scheduler({
+    const peers = (to: Destination): Promise<readonly DeliveringNode[]> => members.peersOf(to);
+    const { servers } = nextHops;
+    const scheduler = new Scheduler({
+      ...options,
       store: this.#slotStore(calls.owed),
-      table: options.routing.limits,
-      groupHints: options.queue.groupHints,
-      avoided: options.queue.avoided,
-      nodeId: options.nodeId,
+      table: routing.limits,
+      groupHints: queue.groupHints,
+      avoided: queue.avoided,
       peers,
-      servers: options.nextHops.servers,
-      clock,
-      entropy: options.entropy,
-      hashing: options.hashing,
-      log,
+      servers,
       leaseMs: Math.min(Math.ceil(leaseMs), SLOT_LEASE_MS),
       maxIdle: options.concurrency,
-      retryScheduleMs,
     });
-    const health = new NodeHealth({
-      clock,
-      log,
-      peers,
-      canConnect: (to) => nextHops.canConnect(to),
-    });
-    const handover = new PeerHandover({
-      health,
-      record,
-      nodeId: options.nodeId,
-      source,
-      peers,
-      clock,
-      log,
-      retryScheduleMs,
-      random: options.random,
-      hurry: (ids) => options.queue.jobs.admin.hurry(ids),
-    });
-    const scheduler = this.#scheduler;
-    const { figures } = options.queue;
+    const canConnect = (to: Destination): Promise<boolean> => nextHops.canConnect(to);
+    const health = new NodeHealth({ clock, log, peers, canConnect });
+    const hurry = (ids: readonly string[]): Promise<boolean[]> => queue.jobs.admin.hurry(ids);
+    const handover = new PeerHandover({ ...options, health, record, peers, hurry });
     const dispatcher = new Dispatcher({
       scheduler,
-      pools: this.#poolSender(),
+      pools: new PoolSender({ pools: routing.pools, members, scheduler, servers, random }),
       nextHops,
       health,
       handover,
       record,
-      figures,
+      figures: queue.figures,
       clock,
     });
+    this.#members = members;
+    this.#scheduler = scheduler;
     this.#health = health;
     this.#record = record;
     this.#handover = handover;
-    this.#delivery = new Delivery(options, this.#scheduler, dispatcher);
-  }
-
-  #poolSender(): PoolSender {
-    const { routing, nextHops, random } = this.#options;
-    return new PoolSender({
-      pools: routing.pools,
-      members: this.#members,
-      scheduler: this.#scheduler,
-      servers: nextHops.servers,
-      random,
-    });
+    this.#delivery = new Delivery(options, scheduler, dispatcher);
   }
 
   /** A stopped worker makes no probes, so its findings could never end. */
