@@ -7,12 +7,11 @@ import type { Job } from '../../client/jobs/job.js';
 import { PACED_MARK, PAUSED_REASON } from '../queue/destination-status.js';
 import { isHandedOver } from '../queue/handover-format.js';
 import type { MailPayload } from '../queue/queue.js';
-import { addressOfGroup, withAddress, withPool } from '../queue/source-groups.js';
+import { addressOfGroup, unreservedGroup, withAddress, withPool } from '../queue/source-groups.js';
 import type { MxLookup } from './dns/mx-lookup.js';
 import type { PoolMembers } from './handover/pool-members.js';
 import type { PoolAddress } from './routing/pools.js';
 import type { Destination } from './routing/routing.js';
-import { unreservedGroup } from './scheduling/reservation.js';
 import {
   type Deferral,
   type DeliveryRequest,

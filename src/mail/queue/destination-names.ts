@@ -3,12 +3,10 @@
 // (deliver/routing/destination-limits.ts). A queued message names it in its job group.
 
 import { GROUP_PREFIX, PACED_MARK } from './destination-status.js';
-import { withoutSource } from './source-groups.js';
+import { unreservedGroup, withoutSource } from './source-groups.js';
 
 /** The destination of a message with more domains than it may have jobs. */
 const SEVERAL_DOMAINS = '(several)';
-/** The group may be reserved for a node (deliver/scheduling/reservation.ts). */
-const RESERVATION = /^@[^@]*@/;
 /** Before its first attempt, mail that matches a rule has the group `host/rule`. */
 const HOST_BEFORE_RULE = /^.*?\/(?=(?:domain|mx):)/;
 /** `host:port`, `lmtp:...` or a rule. Domains and MX hosts have no colon. */
@@ -16,7 +14,7 @@ const CONFIGURED = /^[^[].*:|\]:\d+/;
 
 /** Until an MX lookup has succeeded, the destination is the recipients' domain. */
 export function destinationOfGroup(group: string): string {
-  const name = withoutSource(group.replace(RESERVATION, '').replace(PACED_MARK, ''));
+  const name = withoutSource(unreservedGroup(group).replace(PACED_MARK, ''));
   if (name.startsWith(GROUP_PREFIX)) return name.slice(GROUP_PREFIX.length);
   return name.replace(HOST_BEFORE_RULE, '') || SEVERAL_DOMAINS;
 }

@@ -4,18 +4,18 @@
 
 import { type StoreCommands, storeTime } from '../../client/jobs/store.js';
 import { QueueLayout } from '../queue-layout.js';
+import { unreservedGroup } from './source-groups.js';
 
 /** All MX hosts count as one next hop, so the configuration bounds the number of fields. */
 const OTHER_HOPS = '*';
 /** Holds the time since which nodes record their deliveries. Stored mail may be older. */
 const FIRST_START = '';
 const FIELD_PREFIX = 'delivered-at:';
-/** The group may be reserved for a node (deliver/scheduling/reservation.ts). */
-const HOST_IN_GROUP = /^(?:@[^@]*@)?>(lmtp:[\w.:/[\]-]+|(?:[\w.-]+|\[[\da-f:.]+\]):\d+(?![\w.:-]))/;
+const HOST_IN_GROUP = /^>(lmtp:[\w.:/[\]-]+|(?:[\w.-]+|\[[\da-f:.]+\]):\d+(?![\w.:-]))/;
 
 /** The configured host of a job group. The group of a rule in next_hop.limits names none. */
 function nextHopOfGroup(group: string): string {
-  return HOST_IN_GROUP.exec(group)?.[1] ?? OTHER_HOPS;
+  return HOST_IN_GROUP.exec(unreservedGroup(group))?.[1] ?? OTHER_HOPS;
 }
 
 /**

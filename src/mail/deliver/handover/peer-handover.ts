@@ -14,9 +14,9 @@ import {
 } from '../../queue/handover-format.js';
 import type { MailPayload, MessageFacts } from '../../queue/queue.js';
 import { isLastRetry } from '../../queue/retry.js';
+import { isReservedGroup, reservedGroup } from '../../queue/source-groups.js';
 import { causeOf, concerns } from '../../reply-causes.js';
 import { hasVerdict, isRejected, noVerdict, type RecipientRefusal } from '../replies/refusal.js';
-import { isReservedGroup, reservedGroup } from '../scheduling/reservation.js';
 import {
   type Deferral,
   type DeliveryRequest,

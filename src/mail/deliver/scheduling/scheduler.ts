@@ -34,7 +34,7 @@ import {
 } from '../../queue/handover-format.js';
 import type { MailPayload } from '../../queue/queue.js';
 import { senderLane } from '../../queue/sender-lane.js';
-import { withAddress } from '../../queue/source-groups.js';
+import { isReservedGroup, unreservedGroup, withAddress } from '../../queue/source-groups.js';
 import { concerns, isBlockedSession, replyIn, throttlesPath } from '../../reply-causes.js';
 import type { MxLookup } from '../dns/mx-lookup.js';
 import { isLoginFailure, NO_FEEDBACK } from '../replies/feedback.js';
@@ -47,7 +47,6 @@ import {
 } from '../routing/destination-limits.js';
 import { connectionKey, type Destination } from '../routing/routing.js';
 import { oneLine } from '../smtp/sending.js';
-import { isReservedGroup, unreservedGroup } from './reservation.js';
 import { PauseScopes, type ScopedRoute, type SourcePath } from './scopes.js';
 import { type DeliverySlot, SlotPool } from './slot-pool.js';
 import {
