@@ -14,22 +14,7 @@ export interface HeliosOptions {
 }
 
 /** What startHelios() returns. */
-export interface HeliosCluster extends TestHelios {
-  readonly mailbox: HeliosMailbox;
-  /**
-   * Steps the clock of all store nodes, including those that are down. TTLs, rate limits, leases
-   * and delayed jobs follow. The application's clock and the timeouts of blocking commands do not.
-   *
-   * @param ms At most 100 years in total. A fraction is rounded up.
-   * @example
-   * await redis.set('session', 'ann', 'EX', 1800);
-   * await helios.advance(1_800_001);
-   */
-  advance(ms: number): Promise<void>;
-}
-
-/** The part of HeliosCluster that a program may also implement. It gains no required member. */
-export interface TestHelios extends AsyncDisposable {
+export interface HeliosCluster extends AsyncDisposable {
   /** A `redis://` URL that leads to the leader, before and after a failover. */
   readonly url: string;
   /** The host of all URLs. */
@@ -41,7 +26,7 @@ export interface TestHelios extends AsyncDisposable {
   /** The port of `smtpUrl`. Throws without the option `mail`. */
   readonly smtpPort: number;
   /** Its methods reject without the option `mail`. */
-  readonly mailbox: TestMailbox;
+  readonly mailbox: HeliosMailbox;
   readonly nodes: readonly TestNode[];
   /** The temporary directory with the data and logs of the nodes. */
   readonly directory: string;
@@ -49,6 +34,16 @@ export interface TestHelios extends AsyncDisposable {
   leader(): Promise<TestNode>;
   /** Kills the leader and, if a quorum remains, waits for the failover. Returns the killed node. */
   killLeader(): Promise<TestNode>;
+  /**
+   * Steps the clock of all store nodes, including those that are down. TTLs, rate limits, leases
+   * and delayed jobs follow. The application's clock and the timeouts of blocking commands do not.
+   *
+   * @param ms At most 100 years in total. A fraction is rounded up.
+   * @example
+   * await redis.set('session', 'ann', 'EX', 1800);
+   * await helios.advance(1_800_001);
+   */
+  advance(ms: number): Promise<void>;
   /**
    * Brings back killed and paused nodes, and empties all databases and the mailbox; see also
    * `fullReset`. After advance(), or if the test has changed the password, it rebuilds the cluster
@@ -74,7 +69,14 @@ export interface TestNode {
   restart(): Promise<void>;
 }
 
-export interface HeliosMailbox extends TestMailbox<MailWithSource> {
+export interface HeliosMailbox {
+  /**
+   * Waits for the first unread message that matches, in the order of acceptance, and marks it as
+   * read. With `to`, the message stays unread for its other recipients.
+   */
+  next(query?: MailQuery): Promise<ReceivedMail>;
+  /** Waits until all accepted mail is delivered, and returns all messages, read or not. */
+  all(): Promise<ReceivedMail[]>;
   /**
    * Makes the SMTP port refuse the next message at the end of its data. Each call refuses one more
    * message.
@@ -82,16 +84,6 @@ export interface HeliosMailbox extends TestMailbox<MailWithSource> {
    * @param reply A 4xx or 5xx code and its text, such as `451 4.3.0 Try again later`.
    */
   refuseNext(reply: string): Promise<void>;
-}
-
-export interface TestMailbox<Mail = ReceivedMail> {
-  /**
-   * Waits for the first unread message that matches, in the order of acceptance, and marks it as
-   * read. With `to`, the message stays unread for its other recipients.
-   */
-  next(query?: MailQuery): Promise<Mail>;
-  /** Waits until all accepted mail is delivered, and returns all messages, read or not. */
-  all(): Promise<Mail[]>;
 }
 
 export interface MailQuery {
@@ -117,9 +109,6 @@ export interface ReceivedMail<Content = Buffer> {
   /** The first value of each header, by lower-case name. */
   readonly headers: Readonly<Record<string, string>>;
   readonly attachments: readonly ReceivedAttachment<Content>[];
-}
-
-export interface MailWithSource<Content = Buffer> extends ReceivedMail<Content> {
   /** The source as delivered, with the header fields that the mail node has added. */
   readonly raw: Content;
 }

@@ -5,11 +5,8 @@ export type {
   HeliosMailbox,
   HeliosOptions,
   MailQuery,
-  MailWithSource,
   ReceivedAttachment,
   ReceivedMail,
-  TestHelios,
-  TestMailbox,
   TestNode,
 } from './api.js';
 export { startHelios } from './start-helios.js';

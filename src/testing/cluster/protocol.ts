@@ -1,6 +1,6 @@
 // The calls from a test to the thread that supervises its cluster.
 
-import type { HeliosOptions, MailQuery, MailWithSource } from './api.js';
+import type { HeliosOptions, MailQuery, ReceivedMail } from './api.js';
 
 export const HOST = '127.0.0.1';
 export const ERROR_CODE = 'E_TEST_CLUSTER';
@@ -12,7 +12,7 @@ export const HOLD_FILE_VARIABLE = 'TEST_HOLD_FILE';
 export type NodeFault = 'kill' | 'pause' | 'resume' | 'restart';
 
 /** A message whose source and attachments are in Base64. */
-export type EncodedMail = MailWithSource<string>;
+export type EncodedMail = ReceivedMail<string>;
 
 export interface StartedCluster {
   readonly directory: string;

@@ -18,7 +18,7 @@ import type {
   HeliosMailbox,
   HeliosOptions,
   MailQuery,
-  MailWithSource,
+  ReceivedMail,
   TestNode,
 } from './api.js';
 import { type EncodedMail, ERROR_CODE, HOST, NEEDS_MAIL, type StartedCluster } from './protocol.js';
@@ -168,7 +168,7 @@ function mailboxOf(link: SupervisorLink): HeliosMailbox {
   };
 }
 
-function decodeMail(mail: EncodedMail): MailWithSource {
+function decodeMail(mail: EncodedMail): ReceivedMail {
   const attachments = mail.attachments.map((attachment) => ({
     ...attachment,
     content: Buffer.from(attachment.content, 'base64'),
