@@ -194,7 +194,7 @@ export class LegacyMigration {
     const until = (await this.#legacy.now()) + MOVE_DEADLINE_MS;
     return Promise.all(
       prepared.map(({ message, isCopied }) =>
-        isCopied ? this.#queue.keepsBody(message.id, until) : true,
+        isCopied ? this.#queue.bodies.isKept(message.id, until) : true,
       ),
     );
   }

@@ -192,10 +192,10 @@ export class MailQueue {
   readonly #settings: QueueSettings;
   readonly #intakeQueue: QueueCalls;
   readonly #statistics: JobQueue['admin'];
-  readonly #bodies: BodyStore;
   readonly #isSharded: () => boolean;
   /** For the calls that belong to an outcome. */
   readonly #owedBodies: BodyStore;
+  readonly bodies: BodyStore;
   readonly kept: KeptMail;
   readonly lastDeliveries: LastDeliveries;
   readonly figures: FigureRecorder;
@@ -226,7 +226,7 @@ export class MailQueue {
     this.#statistics = this.jobs[VIA](storeFor('advisory')).admin;
     const isStoreUp = (): boolean => !('owed' in calls) || calls.owed.up;
     this.leases = new LeaseCheck(this.jobs[VIA](storeFor('waiting')), isStoreUp, clock);
-    this.#bodies = new BodyStore(withRoom(storeFor('waiting')), options);
+    this.bodies = new BodyStore(withRoom(storeFor('waiting')), options);
     this.#owedBodies = new BodyStore(storeFor('owed'), options);
     this.kept = new KeptMail(storeFor('owed'), prefix, clock);
     this.figures = new FigureRecorder(storeFor('advisory'), prefix);
@@ -235,25 +235,7 @@ export class MailQueue {
 
   /** Stores a part of an uncommitted message. */
   putPart(id: string, part: number, bytes: Buffer): Promise<void> {
-    return this.#bodies.put(id, part, bytes, this.#settings.orphanTtlMs);
-  }
-
-  replacePart(id: string, part: number, bytes: Buffer): Promise<void> {
-    return this.#bodies.replace(id, part, bytes);
-  }
-
-  /** How many calls of putPart() one message may have in flight now. */
-  get putWindow(): number {
-    return this.#bodies.putWindow;
-  }
-
-  part(id: string, part: number): Promise<Buffer> {
-    return this.#bodies.part(id, part);
-  }
-
-  /** Reads the first `parts` parts of a message. */
-  parts(id: string, parts: number): AsyncGenerator<Buffer> {
-    return this.#bodies.read({ id, parts });
+    return this.bodies.put(id, part, bytes, this.#settings.orphanTtlMs);
   }
 
   /**
@@ -306,7 +288,7 @@ export class MailQueue {
   async #enqueueBehindBody(job: NewJob, bodyId: string, keeping: Promise<void>): Promise<string> {
     // On a sharded store, a script usually cannot reach the body.
     if (this.#isSharded()) return keeping.then(() => this.#intakeQueue.enqueue(job));
-    const key = this.#bodies.keyOf(bodyId);
+    const key = this.bodies.keyOf(bodyId);
     const enqueue = (isConfirmed: boolean): Promise<string> => {
       const guarded = { ...job, [FOREIGN_PART]: { key, isConfirmed } };
       return this.#intakeQueue.enqueue(guarded);
@@ -349,11 +331,6 @@ export class MailQueue {
     return { jobs, keeping };
   }
 
-  /** True if an uncommitted body is retained until `time`, by the store's clock. */
-  keepsBody(id: string, time: number): Promise<boolean> {
-    return this.#bodies.isKept(id, time);
-  }
-
   #storeBody(
     id: string,
     body: Buffer | number,
@@ -368,7 +345,7 @@ export class MailQueue {
     const large = { id, jobs, parts: typeof body === 'number' ? body : 1 };
     const { orphanTtlMs, commitTimeoutMs } = this.#settings;
     const record = { ...large, bytes, scope: scopeDigestOf(user) };
-    const keeping = this.#bodies.keep(record, orphanTtlMs + commitTimeoutMs, parts);
+    const keeping = this.bodies.keep(record, orphanTtlMs + commitTimeoutMs, parts);
     return { location: { large }, keeping };
   }
 
@@ -393,15 +370,10 @@ export class MailQueue {
     return groups.length <= JOBS_MAX ? groups : this.#groupRecipients(to, () => '');
   }
 
-  /** Deletes the parts of an uncommitted message. */
-  discard(id: string, parts: number): Promise<void> {
-    return this.#bodies.discard(id, parts);
-  }
-
   /** Frees what was stored of a message before a full store refused the rest. */
   rollBack(id: string, parts: number): Promise<void> {
     // commit() may have stored a small body as one part.
-    return this.#bodies.rollBack(id, Math.max(parts, 1));
+    return this.bodies.rollBack(id, Math.max(parts, 1));
   }
 
   message(job: Job): QueuedMessage {
@@ -412,7 +384,7 @@ export class MailQueue {
   /** The signature and the first part of the body. Rejects with PartMissingError. */
   async head(job: Job, kind: 'waiting' | 'owed' = 'waiting'): Promise<Buffer> {
     const { facts, body = '', large } = job.payload as MailPayload;
-    const bodies = kind === 'owed' ? this.#owedBodies : this.#bodies;
+    const bodies = kind === 'owed' ? this.#owedBodies : this.bodies;
     const first =
       large === undefined ? Buffer.from(body, 'base64') : await bodies.part(large.id, 0);
     return withSignature(facts, first);
@@ -427,7 +399,7 @@ export class MailQueue {
       return;
     }
     let isFirst = true;
-    for await (const part of this.#bodies.read(large)) {
+    for await (const part of this.bodies.read(large)) {
       yield isFirst ? withField(withSignature(facts, part)) : part;
       isFirst = false;
     }
@@ -544,7 +516,7 @@ export class MailQueue {
    * the number of messages.
    */
   async purge(): Promise<number> {
-    await this.#bodies.check();
+    await this.bodies.check();
     await this.kept.sweep();
     return this.jobs.admin.purgeDead({ olderThanMs: this.#settings.failedRetentionMs });
   }

@@ -223,7 +223,7 @@ class MessageWriter {
       facts: this.#metadata(),
       bytes,
       async *body() {
-        yield* queue.parts(id, parts);
+        yield* queue.bodies.read({ id, parts });
         yield rest;
       },
     });
@@ -233,10 +233,10 @@ class MessageWriter {
     if (isDropped) return null;
     this.#isHeld = verdict.isHeld;
     if (changes.length === 0) return rest;
-    const first = changeHeader(parts === 0 ? rest : await queue.part(id, 0), changes);
+    const first = changeHeader(parts === 0 ? rest : await queue.bodies.part(id, 0), changes);
     this.#signature?.useHeader(headerOf(first));
     if (parts === 0) return first;
-    await queue.replacePart(id, 0, first);
+    await queue.bodies.replace(id, 0, first);
     return rest;
   }
 
@@ -246,7 +246,7 @@ class MessageWriter {
     this.#bufferedChunks = [];
     try {
       await Promise.allSettled(this.#pendingWrites);
-      await this.#options.queue.discard(this.id, this.#partCount);
+      await this.#options.queue.bodies.discard(this.id, this.#partCount);
     } catch (error) {
       const reason = reasonOf(error);
       this.#options.log.debug('Failed to delete message parts; they will expire', {
@@ -309,7 +309,7 @@ class MessageWriter {
 
   async #storePart(part: Buffer): Promise<void> {
     const { queue } = this.#options;
-    while (this.#pendingWrites.length >= queue.putWindow) await this.#pendingWrites.shift();
+    while (this.#pendingWrites.length >= queue.bodies.putWindow) await this.#pendingWrites.shift();
     const storing = queue.putPart(this.id, this.#partCount, part);
     // The error surfaces when this promise is awaited.
     storing.catch(() => {});
