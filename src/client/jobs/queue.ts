@@ -60,7 +60,7 @@ import {
 import { drop, extend, nack, progress } from './scripts.js';
 import { SharedLeases } from './shared-leases.js';
 import { JobSlots } from './slots.js';
-import { Batch, DEFAULT_TIMEOUT_MS, QueueSteps, type StepOptions } from './steps.js';
+import { Batch, QueueSteps, type StepOptions } from './steps.js';
 import { clockOf, entropyOf, type JobStore, lifecycleOf } from './store.js';
 import { WakeUps } from './wake-ups.js';
 
@@ -130,7 +130,7 @@ export interface QueueCalls {
 
 const DEFAULTS: Required<Omit<QueueOptions, 'clock' | 'random'>> = {
   prefix: 'helios:jobs:',
-  timeoutMs: DEFAULT_TIMEOUT_MS,
+  timeoutMs: 10_000,
   idempotencyMs: 86_400_000,
   backoffMs: 1_000,
   backoffMaxMs: 600_000,

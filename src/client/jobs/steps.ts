@@ -19,8 +19,6 @@ export interface StepOptions {
   readonly onDamage: (idOrKey: string, reason: string) => void;
 }
 
-export const DEFAULT_TIMEOUT_MS = 10_000;
-
 /** If `error` is a timeout, calls `listener` once the client has run the call after all. */
 function onLateReply(error: unknown, listener: (reply: unknown) => void): void {
   if (error instanceof StoreUnavailableError) error.lateReply?.then(listener, () => {});

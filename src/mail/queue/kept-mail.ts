@@ -101,7 +101,6 @@ const LUA_CONSTANTS = {
   /** Greater than any expiry, so that one index sorts both kinds of copy. */
   FUTILE_OFFSET: 10_000_000_000_000,
 };
-const TIMEOUT_MS = 10_000;
 const SCAN_PAGE_SIZE = 500;
 
 const keep = queueScript('kept_add', lua.keep, LUA_CONSTANTS);
@@ -111,6 +110,7 @@ const reviewKept = queueScript('kept_review', lua.reviewKept, LUA_CONSTANTS);
 const splitKept = queueScript('kept_split', lua.splitKept, LUA_CONSTANTS);
 const dropKept = queueScript('kept_drop', lua.dropKept, LUA_CONSTANTS);
 
+/** lua/drop-kept.lua checks again that a copy is not needed, since it may change meanwhile. */
 function useOf({ batches, expiresAt }: KeptCopy, now: number): KeptSize['use'] {
   if (expiresAt <= now || batches.every(({ isFutile }) => isFutile)) return 'none';
   return batches.every(({ state }) => state === 'relayed') ? 'relayed' : 'needed';
@@ -123,14 +123,11 @@ export class KeptMail {
   readonly #clock: Clock;
   readonly #steps: QueueSteps;
 
-  constructor(store: JobStore, namespace: string, clock: Clock, timeoutMs = TIMEOUT_MS) {
+  constructor(store: JobStore, namespace: string, clock: Clock) {
     this.#store = store;
     this.#prefix = new QueueLayout(namespace).prefix;
     this.#clock = clock;
-    this.#steps = new QueueSteps(store, new QueueLayout(namespace).messages, clock, {
-      timeoutMs,
-      onDamage() {},
-    });
+    this.#steps = new QueueSteps(store, new QueueLayout(namespace).messages, clock, {});
   }
 
   /** Does nothing if the job has another owner. The jobs of a message share one body. */
