@@ -26,9 +26,7 @@ const EVENT_NAMES = [
   'removed',
 ] as const;
 
-export type JobEventName =
-  | ('added' | 'started' | 'progressed' | 'completed')
-  | ('failed' | 'died' | 'removed');
+export type JobEventName = (typeof EVENT_NAMES)[number];
 
 export interface JobEvent<Result = unknown> {
   readonly event: JobEventName;

@@ -44,11 +44,9 @@ export class SecureDns {
    * loopback resolvers, because the AD bit of a remote resolver can be forged in transit.
    */
   constructor(dns: readonly string[], timeoutMs: number) {
-    const own =
-      dns.length > 0
-        ? dns.map(parseServer)
-        : getServers().map(parseServer).filter(isLoopbackServer);
-    this.#servers = own;
+    const isLocal = ({ host }: Endpoint): boolean => isLoopback(host);
+    this.#servers =
+      dns.length > 0 ? dns.map(parseServer) : getServers().map(parseServer).filter(isLocal);
     this.#timeoutMs = timeoutMs;
   }
 
@@ -168,8 +166,4 @@ function decodeOrNull(bytes: Buffer): DecodedPacket | null {
 function parseServer(text: string): Endpoint {
   const found = parseEndpoint(text, false);
   return found instanceof InvalidValue ? { host: text, port: 53 } : found;
-}
-
-function isLoopbackServer({ host }: Endpoint): boolean {
-  return isLoopback(host);
 }
