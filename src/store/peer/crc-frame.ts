@@ -2,6 +2,7 @@
 // 65,536, and a wrong bit here could replace good data, refuse writes or remove the wrong member.
 
 import { assert } from '../../base/assert.js';
+import { parseJson } from '../../base/json.js';
 import { crc32 } from '../../platform/checksum.js';
 import { FieldReader, FieldWriter } from './fields.js';
 import { BODY_OFFSET, type FrameKindCode, frameHead } from './frame.js';
@@ -39,13 +40,8 @@ export function openCrcJson(
   if (at < 0) return `${name} of ${body.length} bytes, expected at least ${CRC_BYTES}`;
   const json = body.subarray(0, at);
   if (body.readUInt32LE(at) !== crc32(json)) return `${name} with a wrong CRC`;
-  try {
-    const value: unknown = JSON.parse(json.toString('utf8'));
-    if (typeof value === 'object' && value !== null) return { ...value };
-  } catch {
-    // Reported as malformed below.
-  }
-  return `malformed ${name}`;
+  const value = parseJson(json.toString());
+  return typeof value === 'object' && value !== null ? { ...value } : `malformed ${name}`;
 }
 
 /** Returns a reader for `bytes` bytes of fields, or an error message that mentions `name`. */

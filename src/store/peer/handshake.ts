@@ -2,6 +2,7 @@
 // acceptor answers with a welcome, or sends a refusal and closes. No other frame is read until
 // then. Bodies are JSON, and every field is validated.
 
+import { parseJson } from '../../base/json.js';
 import { isTimeline, type Timeline } from '../raft/timeline.js';
 import type { Admission } from '../raft/types.js';
 import { FrameKind, type FrameKindCode, frameHead } from './frame.js';
@@ -101,31 +102,23 @@ export function encodeHello(self: Greeting, kind: LinkKind, to: string): Buffer 
 
 /** Decodes a hello, or returns the refusal to send. */
 export function decodeHello(body: Buffer): HelloFields | HandshakeRefusal {
-  const fields = parseFields(body, [...IDENTITY_FIELDS, 'kind', 'to']);
+  const value = parseJson(body.toString());
   // Check the version first: other versions may have other fields.
-  const version = versionOf(body);
-  if (version !== null && version !== PROTOCOL_VERSION) {
+  const { version } = (value ?? {}) as { version?: unknown };
+  if (typeof version === 'number' && version !== PROTOCOL_VERSION) {
     const reason = `peer protocol version ${version}, expected ${PROTOCOL_VERSION}`;
     return refusalOf(reason, '', 'version');
   }
+  const fields = parseFields(value, [...IDENTITY_FIELDS, 'kind', 'to']);
   if (typeof fields === 'string') return refusalOf(fields, '', 'greeting');
-  if (version === null) return refusalOf('handshake has no version', '', 'greeting');
+  if (typeof version !== 'number') return refusalOf('handshake has no version', '', 'greeting');
   if (!LINK_KINDS.includes(fields.kind)) return refusalOf('unknown link kind', '', 'greeting');
   return fields as unknown as HelloFields;
 }
 
 export function decodeWelcome(body: Buffer): Greeting | string {
-  const fields = parseFields(body, IDENTITY_FIELDS);
+  const fields = parseFields(parseJson(body.toString()), IDENTITY_FIELDS);
   return typeof fields === 'string' ? fields : (fields as unknown as Greeting);
-}
-
-function versionOf(body: Buffer): number | null {
-  try {
-    const { version } = JSON.parse(body.toString('utf8')) as { version?: unknown };
-    return typeof version === 'number' ? version : null;
-  } catch {
-    return null;
-  }
 }
 
 export interface HandshakeRefusal {
@@ -152,7 +145,7 @@ export function encodeRefusal({ reason, code }: HandshakeRefusal): Buffer {
 }
 
 export function decodeRefusal(body: Buffer): HandshakeRefusal {
-  const fields = parseFields(body, ['reason', 'code']);
+  const fields = parseFields(parseJson(body.toString()), ['reason', 'code']);
   if (typeof fields === 'string') return refusalOf('no reason given', '', 'refused');
   const code = REFUSAL_CODES.find((each) => each === fields.code) ?? '';
   return refusalOf(String(fields.reason), code, 'refused');
@@ -189,13 +182,8 @@ const OPTIONAL_FIELDS = [
 export const FIELD_LENGTH_MAX = 4096;
 
 /** Extracts and validates the named fields of a JSON object, or returns an error message. */
-function parseFields(body: Buffer, names: readonly string[]): Record<string, unknown> | string {
-  let value: unknown;
-  try {
-    value = JSON.parse(body.toString('utf8'));
-  } catch {
-    return 'handshake is not JSON';
-  }
+function parseFields(value: unknown, names: readonly string[]): Record<string, unknown> | string {
+  if (value === undefined) return 'handshake is not JSON';
   if (typeof value !== 'object' || value === null) return 'handshake is not an object';
   const fields: Record<string, unknown> = {};
   for (const name of names) {

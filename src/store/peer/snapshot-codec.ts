@@ -8,6 +8,8 @@
 // After a lost connection the sender starts again, and the receiver tells how much it already has
 // of the same snapshot.
 
+import { parseJson } from '../../base/json.js';
+import { isCount } from '../../base/numbers.js';
 import { crc32 } from '../../platform/checksum.js';
 import { membershipFrom } from '../raft/membership-json.js';
 import type { SnapshotMeta } from '../raft/types.js';
@@ -42,22 +44,17 @@ export function encodeBegin(begin: SnapshotBegin): Buffer {
 }
 
 export function decodeBegin(body: Buffer): SnapshotBegin | string {
-  try {
-    const begin = JSON.parse(body.toString('utf8')) as SnapshotBegin;
-    const { index, term } = begin.meta;
-    const membership = membershipFrom(begin.meta.membership);
-    const numbers = [begin.term, begin.bytes, index, term];
-    if (membership !== null && numbers.every((n) => Number.isSafeInteger(n) && n >= 0)) {
-      const { bytes, checksum } = begin;
-      if (typeof checksum !== 'string' || !/^[0-9a-f]{16}$/.test(checksum)) {
-        return 'snapshot header without a checksum';
-      }
-      return { term: begin.term, meta: { index, term, membership }, bytes, checksum };
-    }
-  } catch {
-    // Reported as malformed below.
+  const { term, meta, bytes, checksum } = (parseJson(body.toString()) ??
+    {}) as Partial<SnapshotBegin>;
+  const membership = membershipFrom(meta?.membership);
+  const hasPosition = isCount(meta?.index) && isCount(meta.term);
+  if (membership === null || !hasPosition || !isCount(term) || !isCount(bytes)) {
+    return 'malformed snapshot header';
   }
-  return 'malformed snapshot header';
+  if (typeof checksum !== 'string' || !/^[0-9a-f]{16}$/.test(checksum)) {
+    return 'snapshot header without a checksum';
+  }
+  return { term, meta: { index: meta.index, term: meta.term, membership }, bytes, checksum };
 }
 
 export function encodeChunk(offset: number, bytes: Buffer): Buffer[] {
@@ -98,10 +95,6 @@ export function encodeSnapshotAck(reason: string): Buffer {
 }
 
 export function decodeSnapshotAck(body: Buffer): string {
-  try {
-    const { reason } = JSON.parse(body.toString('utf8')) as { reason: unknown };
-    return typeof reason === 'string' ? reason : 'malformed snapshot acknowledgement';
-  } catch {
-    return 'malformed snapshot acknowledgement';
-  }
+  const { reason } = (parseJson(body.toString()) ?? {}) as { reason?: unknown };
+  return typeof reason === 'string' ? reason : 'malformed snapshot acknowledgement';
 }

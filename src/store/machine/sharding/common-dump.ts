@@ -2,6 +2,7 @@
 // loaded. The check applies at all feature levels: it accepts everything that a released node
 // sends.
 
+import { parseJson } from '../../../base/json.js';
 import { isCount } from '../../../base/numbers.js';
 import { InvalidValue } from '../../../config/problem.js';
 import {
@@ -10,15 +11,13 @@ import {
   readClusterSetting,
 } from '../../settings/cluster-settings.js';
 import type { UsersDump } from '../acl/users.js';
-import { type Check, isText, listOf, objectOf } from './slot-arguments.js';
+import { type Check, isBoolean, isText, listOf, objectOf } from './slot-arguments.js';
 
 export type CommonDump = readonly [
   settings: readonly ConfigPair[] | null,
   users: UsersDump | null,
   libraries: readonly string[] | null,
 ];
-
-const isBoolean = (value: unknown): boolean => typeof value === 'boolean';
 
 function optional(absent: null | undefined, check: Check<unknown>): Check<unknown> {
   return (value) => value === absent || check(value);
@@ -75,12 +74,7 @@ function areUsersConsistent({ next, users }: UsersDump): boolean {
 
 /** Null if the text is malformed. */
 export function parseCommonDump(text: string): CommonDump | null {
-  let value: unknown;
-  try {
-    value = JSON.parse(text);
-  } catch {
-    return null;
-  }
+  const value = parseJson(text);
   if (!isCommonDump(value)) return null;
   const [settings, users] = value as CommonDump;
   const isValid =

@@ -11,7 +11,7 @@ import type { Args } from '../../commands/spec.js';
 import { ErrorReply, OK, type Reply } from '../../resp/reply.js';
 import { startMigration } from './migration-source.js';
 import type { FullTarget, RebalancePolicy } from './rebalance-state.js';
-import { isText, jsonOf, listOf, objectOf } from './slot-arguments.js';
+import { isBoolean, isText, jsonOf, listOf, objectOf } from './slot-arguments.js';
 import { COMMON_SLOT, refusal, type SlotState } from './slot-state.js';
 
 /** Bounds the size of the policy, which travels in one message. */
@@ -25,7 +25,6 @@ const NOT_THE_OWNER = new ErrorReply('TRYAGAIN Slot 0 is migrating. The command 
 
 type PolicyEdit = Partial<RebalancePolicy> | ErrorReply;
 
-const isBoolean = (value: unknown): boolean => typeof value === 'boolean';
 const isSlot = (value: unknown): boolean => isCount(value) && Number(value) < SLOTS;
 const isPolicy = jsonOf(
   objectOf({

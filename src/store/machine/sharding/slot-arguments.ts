@@ -2,6 +2,7 @@
 // from GROUPS JOIN, and a malformed entry would crash every member on every replay. The check
 // applies at all feature levels: it accepts everything that a released node generates.
 
+import { parseJson } from '../../../base/json.js';
 import { parseSlots, SLOTS } from '../../../base/key-slot.js';
 import { keyOfMarker } from '../../../base/marker-scripts.js';
 import { isCount } from '../../../base/numbers.js';
@@ -19,6 +20,7 @@ export const VALUE_CONTINUES = '+';
 export type Check<T> = (value: T) => boolean;
 
 export const isText = (value: unknown): boolean => typeof value === 'string';
+export const isBoolean = (value: unknown): boolean => typeof value === 'boolean';
 const isName = (value: unknown): boolean => isText(value) && value !== '';
 const isPort = (value: unknown): boolean => isCount(value) && Number(value) <= 65_535;
 export const isNumeral = (text: string): boolean => /^\d{1,15}$/.test(text);
@@ -39,13 +41,7 @@ export function objectOf(fields: Readonly<Record<string, Check<unknown>>>): Chec
 }
 
 export function jsonOf(check: Check<unknown>): Check<string> {
-  return (text) => {
-    try {
-      return check(JSON.parse(text));
-    } catch {
-      return false;
-    }
-  };
+  return (text) => check(parseJson(text));
 }
 
 /** Ranges must ascend without overlap, which also bounds the work of applying them. */

@@ -3,6 +3,7 @@
 // so that peers still recognize the member when it rejoins.
 
 import { OperationalError } from '../../../base/errors.js';
+import { parseJson } from '../../../base/json.js';
 import type { Logger } from '../../../observe/logger.js';
 import type { Disk } from '../../../platform/disk.js';
 import { certificateIn, type MemberKeys } from '../../../platform/member-keys.js';
@@ -103,13 +104,9 @@ async function saveKey(directory: string, disk: Disk, key: OwnKey): Promise<void
 async function readKeyFile(directory: string, disk: Disk): Promise<OwnKey | null> {
   const path = `${directory}/${KEY_FILE}`;
   if (!(await disk.exists(path))) return null;
-  const bytes = await disk.readFile(path);
-  try {
-    const { pem, endorsement } = JSON.parse(bytes.toString('utf8')) as Record<string, unknown>;
-    return typeof pem === 'string' && typeof endorsement === 'string' ? { pem, endorsement } : null;
-  } catch {
-    return null;
-  }
+  const text = (await disk.readFile(path)).toString();
+  const { pem, endorsement } = (parseJson(text) ?? {}) as Record<string, unknown>;
+  return typeof pem === 'string' && typeof endorsement === 'string' ? { pem, endorsement } : null;
 }
 
 /** Reads a configured file. Returns '' if `path` is unset. */

@@ -1,6 +1,7 @@
 // Parses and formats member addresses (`host:port`), member lists (`id=host:port,...`) and the
 // stored roster.
 
+import { parseJson } from '../../../base/json.js';
 import type { MemberAddress } from '../../peer/links.js';
 import { rosterFrom } from '../../raft/membership-json.js';
 import { initialRoster, NO_ROSTER } from '../../raft/roster.js';
@@ -41,11 +42,7 @@ export function parseRoster(text: string | null): Roster {
       members.map(({ id, host, port }) => ({ id, address: formatAddress(host, port) })),
     );
   }
-  try {
-    return rosterFrom(JSON.parse(text ?? 'null')) ?? NO_ROSTER;
-  } catch {
-    return NO_ROSTER;
-  }
+  return rosterFrom(parseJson(text ?? '')) ?? NO_ROSTER;
 }
 
 /** Skips members without a known address. */

@@ -1,6 +1,7 @@
 // RAFT.RECOVER: makes this voter or read replica the only voter, on a new timeline, after checking
 // that neither it nor any member that it reaches still has a leader.
 
+import { parseJson } from '../../../base/json.js';
 import { restoreCommand, SET_ASIDE_RUNBOOK } from '../../../base/set-aside-log.js';
 import { isoTime } from '../../../platform/iso-time.js';
 import { waitUntil } from '../../../platform/wait-until.js';
@@ -209,11 +210,7 @@ export class Recovery {
 }
 
 function parseReport(text: string): SurvivorReport | null {
-  try {
-    const report = JSON.parse(text) as SurvivorReport;
-    const hasLog = Number.isSafeInteger(report.lastIndex) && Number.isSafeInteger(report.lastTerm);
-    return hasLog && typeof report.leader === 'string' ? report : null;
-  } catch {
-    return null;
-  }
+  const report = (parseJson(text) ?? {}) as SurvivorReport;
+  const hasLog = Number.isSafeInteger(report.lastIndex) && Number.isSafeInteger(report.lastTerm);
+  return hasLog && typeof report.leader === 'string' ? report : null;
 }

@@ -3,6 +3,7 @@
 
 import { OperationalError } from '../../../base/errors.js';
 import { BASE_LEVEL, KEY_LAYOUT_LEVEL } from '../../../base/feature-levels.js';
+import { parseJson } from '../../../base/json.js';
 import { isTermHistory } from '../../../base/term-history.js';
 import type { Digest } from '../../keyspace/digest.js';
 import type { Machine, MachineState } from '../../machine/machine.js';
@@ -130,9 +131,7 @@ function numberField(aux: AuxFields, name: string): number {
 
 function jsonField(aux: AuxFields, name: string): unknown {
   const value = aux.get(name) ?? '';
-  try {
-    return typeof value === 'string' ? JSON.parse(value) : value;
-  } catch {
-    throw new OperationalError('E_RDB', `snapshot field ${name} is missing or not JSON`);
-  }
+  const parsed = typeof value === 'string' ? parseJson(value) : value;
+  if (parsed !== undefined) return parsed;
+  throw new OperationalError('E_RDB', `snapshot field ${name} is missing or not JSON`);
 }
