@@ -9,7 +9,7 @@ import { commitAnnounced, noteAwaited } from './announcements.js';
 import { compareHistory } from './divergence.js';
 import { campaign, onCandidateDurable, startElection } from './election.js';
 import { accept } from './follower.js';
-import { checkHandlers, dispatch } from './handlers.js';
+import { dispatch } from './handlers.js';
 import { appendMembership, leaderTick, onLeaderDurable, propose } from './leader.js';
 import { confirmedRound, leaseMsLeft, openRound } from './leader-reads.js';
 import { resign, transferLeadership } from './leadership-transfer.js';
@@ -49,7 +49,6 @@ export class RaftCore<B> {
   readonly #reporter: Reporter<B>;
 
   constructor(config: RaftConfig, boot: BootState<B>, rng: Rng, bodyOf: BodyFactory<B>) {
-    checkHandlers();
     assert(config.electionTicks > config.heartbeatTicks, 'election timeout too short');
     assert(config.heartbeatTicks > 0 && config.inflightMessagesMax > 0, 'limits must be positive');
     const state = new RaftState(config, boot, rng, bodyOf);

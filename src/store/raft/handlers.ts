@@ -1,7 +1,6 @@
 // Dispatches messages by type and role, after the checks common to all: sender, term, quarantine.
 // No message makes this throw.
 
-import { assert } from '../../base/assert.js';
 import { onAnnouncement } from './announcements.js';
 import {
   onPreVote,
@@ -22,7 +21,7 @@ import {
 import { onAppendResponse } from './leader.js';
 import { onHeartbeatResponse, onReadIndex } from './leader-reads.js';
 import { allMembers } from './membership.js';
-import { MESSAGE_TYPES, type Message, type MessageOf, type MessageType } from './messages.js';
+import type { Message, MessageOf, MessageType } from './messages.js';
 import { becomeFollower, onLeaderContact } from './roles.js';
 import type { RaftState } from './state.js';
 import type { Role } from './types.js';
@@ -30,8 +29,6 @@ import type { Role } from './types.js';
 type Handlers = {
   readonly [T in MessageType]: <B>(state: RaftState<B>, message: MessageOf<B, T>) => void;
 };
-
-const ROLES: readonly Role[] = ['follower', 'precandidate', 'candidate', 'leader'];
 
 const COMMON_HANDLERS = { vote: onVote, preVote: onPreVote } as const;
 
@@ -89,15 +86,6 @@ const LEADER_MESSAGES: ReadonlySet<MessageType> = new Set([
 
 /** No real cluster reaches this term. A larger one could overflow the safe integer range. */
 const TERM_MAX = 2 ** 52;
-
-/** Asserts that each role has a handler for each message type. */
-export function checkHandlers(): void {
-  for (const role of ROLES) {
-    for (const type of MESSAGE_TYPES) {
-      assert(typeof HANDLERS[role][type] === 'function', `no handler for ${type} as ${role}`);
-    }
-  }
-}
 
 export function dispatch<B>(state: RaftState<B>, message: Message<B>): void {
   if (message.to !== state.id || message.from === state.id) return;

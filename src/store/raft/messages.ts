@@ -128,19 +128,3 @@ export type Message<B> =
 export type MessageType = Message<unknown>['type'];
 
 export type MessageOf<B, T extends MessageType> = Message<B> & { readonly type: T };
-
-export const MESSAGE_TYPES: readonly MessageType[] = [
-  'vote',
-  'preVote',
-  'voteResponse',
-  'preVoteResponse',
-  'append',
-  'appendResponse',
-  'heartbeat',
-  'heartbeatResponse',
-  'announcement',
-  'readIndex',
-  'readIndexResponse',
-  'snapshot',
-  'timeoutNow',
-];

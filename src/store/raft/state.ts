@@ -121,10 +121,7 @@ export class RaftState<B> {
     this.memberships = new LogRuns(base.index, base.membership);
     this.firstRoster = boot.firstRoster;
     this.admission = boot.admission;
-    for (const entry of boot.entries) {
-      this.log.append(entry);
-      if (entry.membership !== null) this.memberships.append(entry.index, entry.membership);
-    }
+    for (const entry of boot.entries) this.appendEntry(entry);
     this.durability = new Durability(boot.hardState, this.log.lastIndex);
     this.term = boot.hardState.term;
     this.vote = boot.hardState.vote;

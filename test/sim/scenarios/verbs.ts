@@ -2,9 +2,9 @@
 // the trace. Wrong arguments throw an Error.
 
 import { membershipOf } from '../../../src/store/raft/membership.js';
-import { MESSAGE_TYPES } from '../../../src/store/raft/messages.js';
 import { rosterMember, withMember } from '../../../src/store/raft/roster.js';
 import type { Roster } from '../../../src/store/raft/types.js';
+import { MESSAGE_TYPES } from '../raft/message-types.js';
 import { entryText, statusLines } from './describe.js';
 import type { Command } from './format.js';
 import { newDisk, ScenarioNode, type Settings, TICK_MS } from './node.js';

@@ -2,7 +2,8 @@
 
 import { describe, expect, it } from 'vitest';
 import { Rng } from '../../../../src/base/rng.js';
-import { MESSAGE_TYPES, type Message } from '../../../../src/store/raft/messages.js';
+import type { Message } from '../../../../src/store/raft/messages.js';
+import { MESSAGE_TYPES } from '../../../sim/raft/message-types.js';
 import { type Body, entries, entry, Member, voters } from './group.js';
 
 const ABC = voters('a', 'b', 'c');
