@@ -34,17 +34,17 @@ const PENDING_BYTES_MAX = 256 * 2 ** 20;
 
 export interface DialerEvents {
   onUp(member: AuthenticatedPeer): void;
-  onDown(): void;
+  onDown?(): void;
   /** A connection ended before its handshake was complete. */
   onClosed?(): void;
   /** The handshake failed. `key`: fingerprint of the key of the node that answered. */
-  onRefused(refusal: HandshakeRefusal, key: string): void;
+  onRefused?(refusal: HandshakeRefusal, key: string): void;
   /** The member's host name did not resolve. */
   onUnknownHost?(host: string): void;
   /** The other side sent invalid frames; the connection is closed. */
-  onFault(reason: string): void;
+  onFault?(reason: string): void;
   /** The other side sent a frame on this connection. */
-  onFrame(kind: number, body: Buffer): void;
+  onFrame?(kind: number, body: Buffer): void;
 }
 
 export interface PeerAddress {
@@ -58,14 +58,22 @@ export interface DialTarget extends PeerAddress {
   readonly alternative?: PeerAddress;
 }
 
+export interface DialerOptions {
+  readonly target: DialTarget;
+  readonly kind: LinkKind;
+  /** How this node identifies itself in a handshake. */
+  readonly self: () => MemberIdentity;
+  /** Returns a refusal, or null if the expected member answered. */
+  readonly check: (member: AuthenticatedPeer) => HandshakeRefusal | null;
+  readonly net: PeerNet;
+  readonly clock: Clock;
+  readonly events: DialerEvents;
+}
+
 export class Dialer {
   readonly target: DialTarget;
-  readonly #kind: LinkKind;
-  readonly #ownIdentity: () => MemberIdentity;
-  readonly #net: PeerNet;
+  readonly #options: DialerOptions;
   readonly #clock: Clock;
-  readonly #events: DialerEvents;
-  readonly #checkMember: (member: AuthenticatedPeer) => HandshakeRefusal | null;
   #connection: Connection | null = null;
   /** Null unless the present connection is compressed. */
   #blockWriter: BlockWriter | null = null;
@@ -86,25 +94,12 @@ export class Dialer {
   /** The process that answered the last successful handshake. */
   peer: AuthenticatedPeer | null = null;
 
-  constructor(options: {
-    target: DialTarget;
-    kind: LinkKind;
-    self: () => MemberIdentity;
-    net: PeerNet;
-    clock: Clock;
-    events: DialerEvents;
-    /** Returns a refusal, or null if the expected member answered. */
-    check: (member: AuthenticatedPeer) => HandshakeRefusal | null;
-  }) {
+  constructor(options: DialerOptions) {
+    this.#options = options;
     this.target = options.target;
     this.#endpoint = options.target;
-    this.#kind = options.kind;
-    this.#ownIdentity = options.self;
-    this.#net = options.net;
     this.#clock = options.clock;
     this.createdAt = options.clock.monotonic();
-    this.#events = options.events;
-    this.#checkMember = options.check;
     this.#pinger = new Pinger(
       options.clock,
       () => this.#connection?.write(PING),
@@ -177,13 +172,13 @@ export class Dialer {
 
   #dial(): void {
     this.#retryTimer = null;
-    const { nodeId } = this.target;
+    const { kind, self, net, events } = this.#options;
     this.#endpoint = this.#nextEndpoint();
     const decoder = new FrameDecoder((kind, body) => this.#receive(kind, body, decoder));
-    const connection = this.#net.connect(this.#endpoint, (proof) => {
+    const connection = net.connect(this.#endpoint, (proof) => {
       this.#proof = proof;
-      const greeting = { ...this.#ownIdentity(), ...this.#net.evidence(proof, 'dialer') };
-      connection.write(encodeHello(greeting, this.#kind, nodeId));
+      const greeting = { ...self(), ...net.evidence(proof, 'dialer') };
+      connection.write(encodeHello(greeting, kind, this.target.nodeId));
     });
     this.#connection = connection;
     const limit = this.#clock.after(HANDSHAKE_TIMEOUT_MS, () => {
@@ -196,7 +191,7 @@ export class Dialer {
       (chunk) => {
         const fault = decoder.push(chunk);
         if (fault === null) return;
-        this.#events.onFault(fault);
+        events.onFault?.(fault);
         connection.destroy();
       },
       (lent) => decoder.absorb(lent),
@@ -206,7 +201,7 @@ export class Dialer {
       limit.cancel();
       this.#handleClose();
       const { code = '' } = (error ?? {}) as NodeJS.ErrnoException;
-      if (DNS_ERROR_CODES.includes(code) && !this.#closed) this.#events.onUnknownHost?.(host);
+      if (DNS_ERROR_CODES.includes(code) && !this.#closed) events.onUnknownHost?.(host);
     });
   }
 
@@ -218,10 +213,11 @@ export class Dialer {
 
   #receive(kind: number, body: Buffer, decoder: FrameDecoder): void {
     if (this.#closed) return;
+    const { self, net, events } = this.#options;
     if (this.#isUp) {
       this.heardAt = this.#clock.monotonic();
       if (kind === FrameKind.pong) this.#pinger.pong();
-      else this.#events.onFrame(kind, body);
+      else events.onFrame?.(kind, body);
       return;
     }
     if (kind === FrameKind.refuse) {
@@ -232,20 +228,19 @@ export class Dialer {
     const member =
       typeof fields === 'string'
         ? refusalOf(fields, '', 'greeting')
-        : { ...fields, ...this.#net.examine(this.#proof!, fields, 'acceptor') };
+        : { ...fields, ...net.examine(this.#proof!, fields, 'acceptor') };
     const refusal = 'reason' in member ? member : this.#checkPeer(member);
     if (refusal !== null || 'reason' in member) {
       this.#handleRefusal(refusal!);
       return;
     }
     decoder.bytesMax = 2 ** 20;
-    if (isCompressed(this.#ownIdentity(), member))
-      this.#blockWriter = new BlockWriter(this.#connection!);
+    if (isCompressed(self(), member)) this.#blockWriter = new BlockWriter(this.#connection!);
     this.#isUp = true;
     this.peer = member;
     this.heardAt = this.#clock.monotonic();
     this.#retryMs = RETRY_MS_MIN;
-    this.#events.onUp(member);
+    events.onUp(member);
   }
 
   #checkPeer(member: AuthenticatedPeer): HandshakeRefusal | null {
@@ -253,13 +248,13 @@ export class Dialer {
     const { host, port } = this.#endpoint;
     if (member.nodeId !== nodeId) return refusalOf(`${host}:${port} is ${member.nodeId}`);
     // Drop the refusal code: it describes the peer, but onRefused would apply it to this node.
-    const objection = this.#checkMember(member);
+    const objection = this.#options.check(member);
     return objection && refusalOf(objection.reason, '', objection.cause);
   }
 
   #handleRefusal(refusal: HandshakeRefusal): void {
     this.#retryMs = refusal.code === 'removed' ? RETRY_REMOVED_MS : RETRY_MS_MAX;
-    this.#events.onRefused(refusal, this.#proof!.key);
+    this.#options.events.onRefused?.(refusal, this.#proof!.key);
     this.#connection!.destroy();
   }
 
@@ -270,8 +265,8 @@ export class Dialer {
     this.#connection = null;
     this.#blockWriter?.stop();
     this.#blockWriter = null;
-    if (wasUp) this.#events.onDown();
-    else this.#events.onClosed?.();
+    if (wasUp) this.#options.events.onDown?.();
+    else this.#options.events.onClosed?.();
     if (this.#closed) return;
     this.#retryTimer = this.#clock.after(this.#retryMs, () => this.#dial());
     this.#retryMs = nextBackoffMs(this.#retryMs, RETRY_MS_MIN, RETRY_MS_MAX);

@@ -2,25 +2,11 @@
 // that it opens and receives on those that it accepts. Messages to an unreachable member are
 // dropped and reported.
 
-import type { TermHistory } from '../../base/term-history.js';
 import type { Clock } from '../../platform/clock.js';
 import type { MessageType } from '../raft/messages.js';
 import { type AcceptedLink, Acceptor } from './acceptor.js';
-import {
-  type AdminRequest,
-  type AdminResponse,
-  decodeAdminRequest,
-  decodeAdminResponse,
-} from './admin-codec.js';
-import { type ClockAnswer, decodeClockAnswer, decodeClockProbe } from './clock-codec.js';
+import { type ControlFrame, decodeControlFrame } from './control-frames.js';
 import { Dialer, type DialTarget, type PeerAddress } from './dialer.js';
-import {
-  type DigestMessage,
-  decodeDigest,
-  decodeSnapshotWanted,
-  encodeDigest,
-  encodeSnapshotWanted,
-} from './digest-codec.js';
 import type { EntryBuffers } from './entry-buffers.js';
 import { FrameKind } from './frame.js';
 import {
@@ -30,26 +16,20 @@ import {
   type MemberIdentity,
   unknownHost,
 } from './handshake.js';
-import { decodeHealth, encodeHealth, type HealthReport } from './health-codec.js';
-import { decodeTermHistory, encodeTermHistory } from './history-codec.js';
+import { encodeHealth, type HealthReport } from './health-codec.js';
 import { LinkOutbox } from './link-outbox.js';
 import { decodeLiveness } from './liveness-codec.js';
 import { LivenessSender } from './liveness-sender.js';
 import { type PeerFault, PeerFaults } from './peer-faults.js';
 import type { PeerNet } from './peer-net.js';
 import {
-  decodeNack,
   decodeProposal,
-  decodeProposalExpired,
-  encodeNack,
   encodeProposal,
   type ForwardedBatch,
   type OutgoingBatch,
-  type ProposeNack,
 } from './proposal-codec.js';
 import { decodeRaft, type EntryDecoder, type PeerMessage } from './raft-codec.js';
 import { hostOf, PeerRefusals } from './refusals.js';
-import { decodeSubscribers, type SubscriberUpdate } from './subscribers-codec.js';
 
 export interface MemberAddress extends PeerAddress {
   readonly id: string;
@@ -60,20 +40,9 @@ export interface MemberAddress extends PeerAddress {
 export interface LinkEvents {
   onMessage(message: PeerMessage): void;
   onProposal(from: string, proposal: ForwardedBatch): void;
-  onNack(from: string, nack: ProposeNack): void;
-  onProposalExpired(from: string, clusterTime: number): void;
-  onDigest(from: string, note: DigestMessage): void;
-  /** A quarantined member needs a snapshot at `index` or later. */
-  onSnapshotWanted(from: string, index: number): void;
-  onHealth(from: string, report: HealthReport): void;
-  onTermHistory(from: string, history: TermHistory): void;
-  onSubscribers(from: string, note: SubscriberUpdate): void;
-  onClockProbe(from: string, askedAt: number): void;
-  onClockAnswer(from: string, answer: ClockAnswer): void;
+  onControlFrame(from: string, frame: ControlFrame): void;
   /** The member is alive and in this term, but too busy to send messages. */
   onLiveness(from: string, term: number): void;
-  onAdminRequest(from: string, request: AdminRequest): void;
-  onAdminResponse(response: AdminResponse): void;
   /** Messages can now be sent to this member. */
   onUp(member: AuthenticatedPeer): void;
   /** A connection was lost: `in` is the one this node receives on, `out` the one it sends on. */
@@ -138,7 +107,7 @@ export class PeerLinks {
   readonly #outbox = new Map<string, LinkOutbox>();
   #hasFrames = false;
   #hasUrgentFrames = false;
-  readonly #liveness: LivenessSender;
+  readonly liveness: LivenessSender;
   readonly #faults: PeerFaults;
   /** Counts and logs refusals, including those that other components report. */
   readonly refusals: PeerRefusals;
@@ -147,7 +116,7 @@ export class PeerLinks {
     this.#options = options;
     const { events } = options;
     this.refusals = new PeerRefusals(options.clock, (text) => events.onNotice(text));
-    this.#liveness = new LivenessSender(options);
+    this.liveness = new LivenessSender(options);
     this.#faults = new PeerFaults(options.clock);
     this.#acceptor = new Acceptor(options.self, options.net, options.clock, {
       checkHello: (hello, remote) =>
@@ -159,7 +128,8 @@ export class PeerLinks {
         if (kind === 'join') return;
         this.#identities.set(from, link.hello);
         this.#acceptor.closeReplaced(link);
-        if (kind === 'raft') this.#redial(from);
+        // The member is back, so the retry delay would only postpone the link to it.
+        if (kind === 'raft') this.#dialers.get(from)?.dialNow();
       },
       onFrame: (link, kind, body) => this.#receive(link, kind, body),
       onLiveness: (key, body) => this.#receiveLiveness(key, body),
@@ -278,32 +248,14 @@ export class PeerLinks {
     return this.#hasUrgentFrames;
   }
 
-  /** Queues a proposal; false if the member is not connected. */
-  sendProposal(to: string, proposal: OutgoingBatch): boolean {
-    if (!this.isUp(to)) return false;
-    this.#enqueue(to, encodeProposal(proposal));
-    return true;
+  /** Queues a proposal, unless the member is not connected. */
+  sendProposal(to: string, proposal: OutgoingBatch): void {
+    if (this.isUp(to)) this.#enqueue(to, encodeProposal(proposal));
   }
 
   /** Queues a complete frame. */
   sendFrame(to: string, frame: Buffer): void {
     this.#enqueue(to, [frame]);
-  }
-
-  sendNack(to: string, nack: ProposeNack): void {
-    this.#enqueue(to, [encodeNack(nack)]);
-  }
-
-  sendDigest(to: string, note: DigestMessage): void {
-    this.#enqueue(to, [encodeDigest(note)]);
-  }
-
-  sendSnapshotWanted(to: string, index: number): void {
-    this.#enqueue(to, [encodeSnapshotWanted(index)]);
-  }
-
-  sendTermHistory(to: string, history: TermHistory): void {
-    if (this.isUp(to)) this.#enqueue(to, [encodeTermHistory(history)]);
   }
 
   broadcastHealth(report: HealthReport): void {
@@ -326,30 +278,11 @@ export class PeerLinks {
 
   /** Call on every tick, and whenever the term or the leader changes. */
   tick(term: number, leader: string): void {
-    this.#liveness.tick(term, leader, this.#dialers);
-  }
-
-  /** Call before running a script, so that peers do not consider this node down meanwhile. */
-  enterScript(): void {
-    this.#liveness.enterScript();
-  }
-
-  /** No tick is due for `ms`, which the liveness thread must not take for a stall. */
-  announceSleep(ms: number): void {
-    this.#liveness.sleepUntil(this.#options.clock.now() + ms);
-  }
-
-  /** True while liveness messages stand in for delayed messages, which needs regular ticks. */
-  get isDelayed(): boolean {
-    return this.#liveness.isDelayed;
-  }
-
-  stopLiveness(): Promise<void> {
-    return this.#liveness.stop();
+    this.liveness.tick(term, leader, this.#dialers);
   }
 
   async close(): Promise<void> {
-    await this.stopLiveness();
+    await this.liveness.stop();
     for (const dialer of this.#dialers.values()) dialer.close();
     this.#dialers.clear();
     await this.#acceptor.close();
@@ -392,14 +325,8 @@ export class PeerLinks {
         onUnknownHost: (host) => events.onRefused(member.id, unknownHost(member.id, host), ''),
         onFault: (reason) =>
           this.refusals.note('frame', member.id, `invalid data from ${member.id}: ${reason}`),
-        onFrame: () => {},
       },
     });
-  }
-
-  /** Dials without waiting for the retry delay, because the member has just connected to us. */
-  #redial(nodeId: string): void {
-    this.#dialers.get(nodeId)?.dialNow();
   }
 
   /** Liveness messages only count while the member's `raft` connection is open too. */
@@ -413,7 +340,7 @@ export class PeerLinks {
       return true;
     }
     this.#dialers.get(from.nodeId)?.noteLiveness(note.inScript);
-    this.#liveness.received();
+    this.liveness.received();
     events.onLiveness(from.nodeId, note.term);
     return true;
   }
@@ -456,65 +383,14 @@ export class PeerLinks {
       events.onProposal(from, proposal);
       return null;
     }
-    return this.#receiveControlFrame(from, kind, body);
-  }
-
-  #receiveControlFrame(from: string, kind: number, body: Buffer): string | null {
-    const { events } = this.#options;
-    switch (kind) {
-      case FrameKind.proposeNack:
-        return deliverDecoded(decodeNack(body), (nack) => events.onNack(from, nack));
-      case FrameKind.proposalExpired:
-        return deliverDecoded(decodeProposalExpired(body), (time) =>
-          events.onProposalExpired(from, time),
-        );
-      case FrameKind.digest:
-        return deliverDecoded(decodeDigest(body), (note) => events.onDigest(from, note));
-      case FrameKind.snapshotWanted:
-        return deliverDecoded(decodeSnapshotWanted(body), (at) =>
-          events.onSnapshotWanted(from, at),
-        );
-      case FrameKind.diskState:
-        return deliverDecoded(decodeHealth(body), (report) => {
-          if (report.failure !== undefined) this.#faults.noteFailure(from, report.failure);
-          events.onHealth(from, report);
-        });
-      case FrameKind.termHistory:
-        return deliverDecoded(decodeTermHistory(body), (terms) =>
-          events.onTermHistory(from, terms),
-        );
-      case FrameKind.subscribers:
-        return deliverDecoded(decodeSubscribers(body), (note) => events.onSubscribers(from, note));
-      case FrameKind.clockProbe:
-        return deliverDecoded(decodeClockProbe(body), (askedAt) =>
-          events.onClockProbe(from, askedAt),
-        );
-      case FrameKind.clockAnswer:
-        return deliverDecoded(decodeClockAnswer(body), (answer) =>
-          events.onClockAnswer(from, answer),
-        );
-      case FrameKind.adminRequest:
-        return deliverDecoded(decodeAdminRequest(body), (request) =>
-          events.onAdminRequest(from, request),
-        );
-      case FrameKind.adminResponse:
-        return deliverDecoded(decodeAdminResponse(body), (response) =>
-          events.onAdminResponse(response),
-        );
-      default:
-        return `unexpected frame kind ${kind}`;
+    const frame = decodeControlFrame(kind, body);
+    if (typeof frame === 'string') return frame;
+    if (frame.kind === FrameKind.diskState && frame.value.failure !== undefined) {
+      this.#faults.noteFailure(from, frame.value.failure);
     }
+    events.onControlFrame(from, frame);
+    return null;
   }
-}
-
-/** Passes a decoded value on; returns the error text if it could not be decoded. */
-function deliverDecoded<T extends object | number>(
-  value: T | string,
-  to: (value: T) => void,
-): string | null {
-  if (typeof value === 'string') return value;
-  to(value);
-  return null;
 }
 
 function isSameTarget(a: MemberAddress, b: DialTarget): boolean {

@@ -77,14 +77,17 @@ export class LivenessSender {
     });
   }
 
+  /** True while liveness messages stand in for delayed messages, which needs regular ticks. */
   get isDelayed(): boolean {
     return this.#wasDelayed || this.#ticksToAnswer > 0;
   }
 
+  /** No tick is due until this Unix time, which the thread must not take for a stall. */
   sleepUntil(time: number): void {
     this.#thread?.sleepUntil(time);
   }
 
+  /** Call before running a script, so that peers do not consider this node down meanwhile. */
   enterScript(): void {
     this.#thread?.enterScript();
   }

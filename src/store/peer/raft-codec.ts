@@ -19,6 +19,7 @@ import type {
   VoteResponse,
 } from '../raft/messages.js';
 import type { Entry } from '../raft/types.js';
+import { CRC_BYTES } from './crc-frame.js';
 import { FieldReader, FieldWriter } from './fields.js';
 import { BODY_OFFSET, FrameKind, frameHead } from './frame.js';
 
@@ -34,8 +35,6 @@ interface Layout<M> {
   fields(message: M): readonly Field[];
   read(reader: FieldReader, from: string, to: string, term: number): M;
 }
-
-const CRC_BYTES = 4;
 
 /** A `snapshot` is never sent: the receiver's driver creates it when a snapshot has arrived. */
 const LAYOUTS: { readonly [type in WireMessageType]: Layout<MessageOf<LoggedRecord, type>> } = {

@@ -2,9 +2,8 @@
 // counts), u32 number of names, then per name {u8 kind, u32 subscribers, u32 length, name}, and a
 // CRC.
 
-import { crc32 } from '../../platform/checksum.js';
-import { FieldReader, FieldWriter } from './fields.js';
-import { BODY_OFFSET, FrameKind, frameHead } from './frame.js';
+import { CRC_BYTES, crcFrame, openCrcFrame } from './crc-frame.js';
+import { FrameKind } from './frame.js';
 
 export const SUBSCRIPTION_KINDS = ['channels', 'patterns', 'shardChannels'] as const;
 export type CountedSubscription = (typeof SUBSCRIPTION_KINDS)[number];
@@ -27,27 +26,29 @@ export interface SubscriberUpdate {
 
 const HEAD_BYTES = 5;
 const ROW_HEADER_BYTES = 9;
-const CRC_BYTES = 4;
 
 export function encodeSubscribers({ fresh, counts }: SubscriberUpdate): Buffer {
   const bytes = counts.reduce((sum, { name }) => sum + ROW_HEADER_BYTES + name.length, HEAD_BYTES);
-  const frame = frameHead(FrameKind.subscribers, bytes + CRC_BYTES, bytes + CRC_BYTES);
-  const writer = new FieldWriter(frame, BODY_OFFSET);
-  writer.u8(fresh ? 1 : 0);
-  writer.u32(counts.length);
-  for (const { kind, name, count } of counts) {
-    writer.u8(KINDS.indexOf(kind));
-    writer.u32(count);
-    writer.u32(name.length);
-    writer.latin1(name);
-  }
-  writer.u32(crc32(frame.subarray(BODY_OFFSET, writer.at)));
-  return frame;
+  return crcFrame(FrameKind.subscribers, bytes, (writer) => {
+    writer.u8(fresh ? 1 : 0);
+    writer.u32(counts.length);
+    for (const { kind, name, count } of counts) {
+      writer.u8(KINDS.indexOf(kind));
+      writer.u32(count);
+      writer.u32(name.length);
+      writer.latin1(name);
+    }
+  });
 }
 
 /** Decodes a frame body, or returns an error message. */
 export function decodeSubscribers(body: Buffer): SubscriberUpdate | string {
-  const reader = new FieldReader(body);
+  const reader = openCrcFrame(
+    'subscriber counts',
+    body,
+    Math.max(HEAD_BYTES, body.length - CRC_BYTES),
+  );
+  if (typeof reader === 'string') return reader;
   const fresh = reader.u8();
   const names = reader.u32();
   if (names * ROW_HEADER_BYTES > reader.left) return `subscriber counts claim ${names} names`;
@@ -59,9 +60,6 @@ export function decodeSubscribers(body: Buffer): SubscriberUpdate | string {
     if (kind === undefined) return 'subscriber counts of an unknown kind';
     counts.push({ kind, name, count });
   }
-  const own = reader.at;
-  const sum = reader.u32();
   if (!reader.ok || reader.left > 0 || fresh > 1) return 'malformed subscriber counts';
-  if (sum !== crc32(body.subarray(0, own))) return 'subscriber counts with a wrong CRC';
   return { fresh: fresh === 1, counts };
 }

@@ -342,7 +342,7 @@ function listenToMachine({ machine, core, links, logger }: GroupContext): void {
     logger.error('Bug in a command', { command, error: String(error) });
   });
   machine.on('sleep', blockThread);
-  machine.on('scriptStart', () => links.enterScript());
+  machine.on('scriptStart', () => links.liveness.enterScript());
   const sendCommitNotices = (): void => {
     for (const message of core.commitNotices()) links.send(message);
     links.flush();

@@ -3,6 +3,7 @@
 // where they diverge (raft/divergence.ts). Later, a snapshot would replace the only intact copy.
 
 import { type TermHistory, withTerm } from '../../base/term-history.js';
+import { encodeTermHistory } from '../peer/history-codec.js';
 import type { GroupContext } from './group-context.js';
 
 type HistoryContext = Pick<GroupContext, 'core' | 'machine' | 'links'>;
@@ -11,8 +12,8 @@ type HistoryContext = Pick<GroupContext, 'core' | 'machine' | 'links'>;
 export function announceHistory(context: HistoryContext, members: readonly string[]): void {
   const { core, links } = context;
   if (core.role !== 'leader') return;
-  const history = historyOf(context);
-  for (const id of members) links.sendTermHistory(id, history);
+  const frame = encodeTermHistory(historyOf(context));
+  for (const id of members) if (links.isUp(id)) links.sendFrame(id, frame);
 }
 
 export function checkHistory(context: HistoryContext, leader: string, history: TermHistory): void {

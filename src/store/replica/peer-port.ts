@@ -4,23 +4,19 @@
 import { standingOf } from '../../base/conditions.js';
 import { FLOOR_LEVEL } from '../../base/feature-levels.js';
 import { isLoopback, splitHostPort } from '../../base/host-port.js';
-import type { TermHistory } from '../../base/term-history.js';
 import type { Logger } from '../../observe/logger.js';
 import type { AcceptedLink } from '../peer/acceptor.js';
-import type { AdminRequest, AdminResponse } from '../peer/admin-codec.js';
-import type { ClockAnswer } from '../peer/clock-codec.js';
-import type { DigestMessage } from '../peer/digest-codec.js';
+import type { ControlFrame } from '../peer/control-frames.js';
+import { FrameKind } from '../peer/frame.js';
 import {
   type AuthenticatedPeer,
   type HandshakeRefusal,
   type Hello,
   refusalOf,
 } from '../peer/handshake.js';
-import type { HealthReport } from '../peer/health-codec.js';
 import type { LinkEvents } from '../peer/links.js';
-import type { ForwardedBatch, ProposeNack } from '../peer/proposal-codec.js';
+import type { ForwardedBatch } from '../peer/proposal-codec.js';
 import type { PeerMessage } from '../peer/raft-codec.js';
-import type { SubscriberUpdate } from '../peer/subscribers-codec.js';
 import { allMembers } from '../raft/membership.js';
 import type { GroupParts } from './assemble.js';
 import type { Contact } from './boot/contact.js';
@@ -94,64 +90,62 @@ export class PeerPort implements LinkEvents {
     this.running?.replica.schedule();
   }
 
-  onNack(_from: string, nack: ProposeNack): void {
-    this.running?.writes.onNack(nack);
-    this.running?.replica.schedule();
-  }
-
-  onProposalExpired(from: string, clusterTime: number): void {
-    this.running?.writes.onProposalExpired(from, clusterTime);
-  }
-
-  onDigest(from: string, note: DigestMessage): void {
-    this.running?.integrity.onDigest(from, note);
-    this.running?.replica.schedule();
-  }
-
-  onSnapshotWanted(from: string, index: number): void {
-    this.running?.served.sendForRebuild(from, index);
-  }
-
-  onHealth(from: string, report: HealthReport): void {
-    this.running?.health.onReport(from, report);
-    this.running?.core.notePeerHealth(from, standingOf(report.conditions).dependable);
-    this.running?.diskMonitor.checkGroupSpace();
-  }
-
-  onTermHistory(from: string, history: TermHistory): void {
+  onControlFrame(from: string, { kind, value }: ControlFrame): void {
     const { running } = this;
-    if (running === null || this.#mustKeepFiles) return;
-    checkHistory(running, from, history);
-    running.replica.schedule();
-  }
-
-  onSubscribers(from: string, note: SubscriberUpdate): void {
-    this.running?.subscribers.onPeer(from, note);
-  }
-
-  onClockProbe(from: string, askedAt: number): void {
-    this.running?.clocks.onQuestion(from, askedAt);
-    this.running?.replica.flushImmediately();
-  }
-
-  onClockAnswer(from: string, answer: ClockAnswer): void {
-    this.running?.clocks.onAnswer(from, answer);
-    // A sleeping replica needs no turn: only a new leader, which is awake, waits for clock replies.
-    if (!this.running?.replica.timers.asleep) this.running?.replica.schedule();
+    if (running === null) return;
+    const { replica } = running;
+    switch (kind) {
+      case FrameKind.proposeNack:
+        running.writes.onNack(value);
+        replica.schedule();
+        break;
+      case FrameKind.proposalExpired:
+        running.writes.onProposalExpired(from, value);
+        break;
+      case FrameKind.digest:
+        running.integrity.onDigest(from, value);
+        replica.schedule();
+        break;
+      case FrameKind.snapshotWanted:
+        running.served.sendForRebuild(from, value);
+        break;
+      case FrameKind.diskState:
+        running.health.onReport(from, value);
+        running.core.notePeerHealth(from, standingOf(value.conditions).dependable);
+        running.diskMonitor.checkGroupSpace();
+        break;
+      case FrameKind.termHistory:
+        if (this.#mustKeepFiles) break;
+        checkHistory(running, from, value);
+        replica.schedule();
+        break;
+      case FrameKind.subscribers:
+        running.subscribers.onPeer(from, value);
+        break;
+      case FrameKind.clockProbe:
+        running.clocks.onQuestion(from, value);
+        replica.flushImmediately();
+        break;
+      case FrameKind.clockAnswer:
+        running.clocks.onAnswer(from, value);
+        // A sleeping replica needs no turn: only a new leader, which is awake, waits for answers.
+        if (!replica.timers.asleep) replica.schedule();
+        break;
+      case FrameKind.adminRequest:
+        void running.administration.onRequest(from, value);
+        break;
+      case FrameKind.adminResponse:
+        running.administration.onResponse(value);
+        break;
+      default:
+        kind satisfies never;
+    }
   }
 
   onLiveness(from: string, term: number): void {
     this.running?.replica.timers.catchUp();
     this.running?.core.noteLiveness(from, term);
     this.running?.replica.schedule();
-  }
-
-  onAdminRequest(from: string, request: AdminRequest): void {
-    void this.running?.administration.onRequest(from, request);
-  }
-
-  onAdminResponse(response: AdminResponse): void {
-    this.running?.administration.onResponse(response);
   }
 
   onBulkFrame(link: AcceptedLink, kind: number, body: Buffer): void {

@@ -157,7 +157,7 @@ export class Replica {
       clock: parts.clock,
       tickMs: parts.tickMs,
       core: parts.core,
-      announceSleep: (ms) => parts.links.announceSleep(ms),
+      announceSleep: (ms) => parts.links.liveness.sleepUntil(parts.clock.now() + ms),
       isQuiet: (now) => this.#isQuiet(now),
       tick: (ticks) => this.#tick(ticks),
       flush: () => this.flushImmediately(),
@@ -174,7 +174,7 @@ export class Replica {
 
   stop(): void {
     this.timers.stop();
-    void this.#links.stopLiveness();
+    void this.#links.liveness.stop();
     this.#writes.stop();
     this.#pacing.stop();
     this.#parts.values.stop();
@@ -422,7 +422,7 @@ export class Replica {
     if (now - this.#pendingSince > QUIET_PENDING_MS) return false;
     if (store.logBytes - this.#logBytesAtLastPoll > QUIET_LOG_BYTES) return false;
     if (own.running || this.#transfer.installing || integrity.quarantined) return false;
-    if (subscribers.isSyncing || this.#links.isDelayed || this.#members.gone) return false;
+    if (subscribers.isSyncing || this.#links.liveness.isDelayed || this.#members.gone) return false;
     if (lag.unsure || lag.behind || (staleness.limitMs > 0 && !core.isAlone)) return false;
     if (core.role === 'leader') return core.membershipSettled && !this.#parts.clocks.awaited;
     return core.leader !== '';

@@ -123,11 +123,7 @@ function probe(
       clock,
       events: {
         onUp: (member) => end(member.clusterId === self.clusterId ? member : null),
-        onDown: () => {},
         onClosed: () => end(null),
-        onRefused: () => {},
-        onFault: () => {},
-        onFrame: () => {},
       },
     });
   });

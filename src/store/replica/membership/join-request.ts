@@ -1,30 +1,18 @@
 // Invites the node at an address to join this cluster, and learns its identity. A node that must
 // first leave its empty single-node cluster answers `again`, and the request is retried.
 
-import type { Clock } from '../../../platform/clock.js';
-import { Dialer } from '../../peer/dialer.js';
-import {
-  type AuthenticatedPeer,
-  type HandshakeRefusal,
-  type MemberIdentity,
-  unknownHost,
-} from '../../peer/handshake.js';
+import { Dialer, type DialerOptions } from '../../peer/dialer.js';
+import { type AuthenticatedPeer, unknownHost } from '../../peer/handshake.js';
 import type { MemberAddress } from '../../peer/links.js';
-import type { PeerNet } from '../../peer/peer-net.js';
 
 /** Overall timeout, including the time that the node needs to leave its own cluster. */
 const JOIN_TIMEOUT_MS = 10_000;
 /** How long to wait if nothing at all answers at the address. */
 const NO_RESPONSE_TIMEOUT_MS = 4000;
 
-export interface JoinRequest {
+/** `self` lists the new node among the members. */
+export interface JoinRequest extends Pick<DialerOptions, 'self' | 'check' | 'net' | 'clock'> {
   readonly to: MemberAddress;
-  /** This node's greeting, with the new node among the members. */
-  readonly self: () => MemberIdentity;
-  /** Returns a refusal, or null if the responding node may join. */
-  readonly check: (member: AuthenticatedPeer) => HandshakeRefusal | null;
-  readonly net: PeerNet;
-  readonly clock: Clock;
 }
 
 /** Resolves with the node's identity or an error message. Never rejects. */
@@ -56,14 +44,12 @@ export function askToJoin(request: JoinRequest): Promise<AuthenticatedPeer | str
       clock,
       events: {
         onUp: (member) => end(member),
-        onDown: () => {},
         onRefused: ({ reason, code }) => {
           refused = reason;
           if (code !== 'again') end(reason);
         },
         onUnknownHost: (host) => end(unknownHost(to.id, host).reason),
         onFault: (reason) => end(reason),
-        onFrame: () => {},
       },
     });
   });

@@ -6,7 +6,7 @@
 // A member that lacks mail bodies uses the same quarantine to fetch the leader's snapshot.
 
 import { assert } from '../../../base/assert.js';
-import type { DigestMessage } from '../../peer/digest-codec.js';
+import { type DigestMessage, encodeDigest, encodeSnapshotWanted } from '../../peer/digest-codec.js';
 import { allMembers } from '../../raft/membership.js';
 import type { DigestVerdict, IntegrityStatus } from '../group.js';
 import type { GroupContext } from '../group-context.js';
@@ -126,7 +126,7 @@ export class Integrity {
     // The entries after the snapshot are applied again, so they must still be in memory. The base
     // of the log never goes back.
     const oldestUsable = Math.max(core.firstIndex - 1, store.snapshot?.index ?? 0);
-    links.sendSnapshotWanted(asked, Math.max(this.#mismatchIndex, oldestUsable));
+    links.sendFrame(asked, encodeSnapshotWanted(Math.max(this.#mismatchIndex, oldestUsable)));
   }
 
   /** Enters quarantine to replace incomplete data with a leader's snapshot at `index` or later. */
@@ -167,7 +167,7 @@ export class Integrity {
     const digest = this.#comparison.digestOf(this.#parts.nodeId, index);
     if (digest === null) return;
     const wanted = this.#comparison.digestOf(to, index) === null;
-    this.#parts.links.sendDigest(to, { index, digest, wanted });
+    this.#parts.links.sendFrame(to, encodeDigest({ index, digest, wanted }));
   }
 
   #actOnVerdict(index: number): void {

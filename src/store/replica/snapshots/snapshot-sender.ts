@@ -3,13 +3,11 @@
 // stays readable even if the snapshot is replaced. A limited window is in flight. Without progress
 // the attempt fails, and the core asks for another one if the member still needs it.
 
-import type { Clock, Timer } from '../../../platform/clock.js';
+import type { Timer } from '../../../platform/clock.js';
 import { type Disk, type DiskFile, readBytes } from '../../../platform/disk.js';
-import { Dialer } from '../../peer/dialer.js';
+import { Dialer, type DialerOptions } from '../../peer/dialer.js';
 import { FrameKind } from '../../peer/frame.js';
-import type { AuthenticatedPeer, HandshakeRefusal, MemberIdentity } from '../../peer/handshake.js';
 import type { MemberAddress } from '../../peer/links.js';
-import type { PeerNet } from '../../peer/peer-net.js';
 import {
   decodeProgress,
   decodeSnapshotAck,
@@ -27,18 +25,13 @@ const CHECKSUM_BYTES = 8;
 /** Blocks sending on a new connection until the receiver reports its resume offset. */
 const OFFSET_UNKNOWN = Number.POSITIVE_INFINITY;
 
-export interface SendOptions {
+export interface SendOptions extends Pick<DialerOptions, 'self' | 'check' | 'net' | 'clock'> {
   readonly to: MemberAddress;
-  readonly self: () => MemberIdentity;
   readonly begin: Omit<SnapshotBegin, 'checksum'>;
   readonly path: string;
   /** Bytes read and sent at a time. */
   readonly chunkBytes: number;
   readonly disk: Disk;
-  readonly net: PeerNet;
-  /** Returns a refusal, or null if the expected member answered. */
-  readonly check: (member: AuthenticatedPeer) => HandshakeRefusal | null;
-  readonly clock: Clock;
   /** Polled about once per second. Returning false cancels the transfer. */
   readonly wanted: () => boolean;
 }
@@ -65,13 +58,11 @@ export async function sendSnapshot(options: SendOptions): Promise<string> {
 
 class SnapshotSender {
   readonly outcome: Promise<string>;
-  readonly #clock: Clock;
+  readonly #options: SendOptions;
   readonly #begin: SnapshotBegin;
   readonly #file: DiskFile;
   readonly #dialer: Dialer;
   readonly #stallTimer: Timer;
-  readonly #isWanted: () => boolean;
-  readonly #chunkBytes: number;
   #resolveOutcome: (outcome: string) => void = () => {};
   #finished = false;
   /** Number of the connection in use; 0 if there is none. */
@@ -85,10 +76,8 @@ class SnapshotSender {
   #progressAt: number;
 
   constructor(options: SendOptions, begin: SnapshotBegin, file: DiskFile) {
-    const { to, self, net, check, clock, wanted } = options;
-    this.#chunkBytes = options.chunkBytes;
-    this.#isWanted = wanted;
-    this.#clock = clock;
+    const { to, self, net, check, clock } = options;
+    this.#options = options;
     this.#begin = begin;
     this.#file = file;
     this.#progressAt = clock.monotonic();
@@ -143,7 +132,7 @@ class SnapshotSender {
     }
     if (first) this.#sent = offset;
     this.#ackedBytes = offset;
-    this.#progressAt = this.#clock.monotonic();
+    this.#progressAt = this.#options.clock.monotonic();
     void this.#fillWindow();
   }
 
@@ -151,7 +140,7 @@ class SnapshotSender {
     if (this.#reading) return;
     this.#reading = true;
     const { bytes } = this.#begin;
-    const size = this.#chunkBytes;
+    const size = this.#options.chunkBytes;
     const window = (): number => Math.min(bytes, this.#ackedBytes + size * WINDOW_CHUNKS);
     try {
       while (!this.#finished && this.#sent < window()) {
@@ -176,8 +165,9 @@ class SnapshotSender {
   }
 
   #checkProgress(): void {
-    if (!this.#isWanted()) this.#end('the snapshot is no longer needed');
-    if (this.#clock.monotonic() - this.#progressAt >= STALL_MS_MAX) this.#end(this.#stallReason);
+    if (!this.#options.wanted()) this.#end('the snapshot is no longer needed');
+    if (this.#options.clock.monotonic() - this.#progressAt >= STALL_MS_MAX)
+      this.#end(this.#stallReason);
   }
 
   #end(outcome: string): void {

@@ -11,6 +11,7 @@ import type { Machine } from '../../machine/machine.js';
 import { nodeIdOf, originName } from '../../machine/origins.js';
 import { checkPayload } from '../../machine/payload.js';
 import {
+  encodeNack,
   encodeProposalExpired,
   type ForwardedBatch,
   NackReason,
@@ -243,7 +244,7 @@ export class WritePath {
     const bytes = payload.length;
     const result = this.#sequencer.offer({ node, incarnation, runs, chunks: [payload], bytes });
     if (result.taken) return;
-    links.sendNack(from, { reason: NackReason.gap, expectedSeq: result.expectedSeq });
+    links.sendFrame(from, encodeNack({ reason: NackReason.gap, expectedSeq: result.expectedSeq }));
   }
 
   #hasExpired({ term, deadline }: ProposalExpiry): boolean {

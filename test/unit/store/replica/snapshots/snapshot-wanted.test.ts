@@ -1,6 +1,8 @@
 // Which snapshot a quarantined member requests.
 
 import { expect, it } from 'vitest';
+import { encodeSnapshotWanted } from '../../../../../src/store/peer/digest-codec.js';
+import { BODY_OFFSET, FrameKind } from '../../../../../src/store/peer/frame.js';
 import { membershipOf } from '../../../../../src/store/raft/membership.js';
 import {
   Integrity,
@@ -8,7 +10,7 @@ import {
 } from '../../../../../src/store/replica/snapshots/integrity.js';
 
 it('a quarantined member requests a snapshot that leaves no gap before its log, even after a late digest check', () => {
-  const wanted: [string, number][] = [];
+  const wanted: [string, Buffer][] = [];
   const core = {
     membership: membershipOf(['a', 'b', 'c'], []),
     quarantined: false,
@@ -23,8 +25,9 @@ it('a quarantined member requests a snapshot that leaves no gap before its log, 
     store: { snapshot: null },
     links: {
       isUp: () => true,
-      sendDigest: () => {},
-      sendSnapshotWanted: (to: string, index: number) => wanted.push([to, index]),
+      sendFrame: (to: string, frame: Buffer) => {
+        if (frame[BODY_OFFSET - 1] === FrameKind.snapshotWanted) wanted.push([to, frame]);
+      },
     },
     clock: { monotonic: () => 1, after: () => ({ cancel: () => {} }) },
     logger: { error: () => {} },
@@ -35,5 +38,5 @@ it('a quarantined member requests a snapshot that leaves no gap before its log, 
   integrity.onDigest('c', { index: 100, digest: 'right', wanted: false });
   expect(integrity.quarantined).toBe(true);
   integrity.poll();
-  expect(wanted).toEqual([['b', 500]]);
+  expect(wanted).toEqual([['b', encodeSnapshotWanted(500)]]);
 });

@@ -4,7 +4,7 @@ import { expect, test, vi } from 'vitest';
 import { FLOOR_LEVEL } from '../../../../../src/base/feature-levels.js';
 import { systemClock } from '../../../../../src/platform/clock.js';
 import { EntryBuffers } from '../../../../../src/store/peer/entry-buffers.js';
-import { NackReason } from '../../../../../src/store/peer/proposal-codec.js';
+import { encodeNack, NackReason } from '../../../../../src/store/peer/proposal-codec.js';
 import type { PendingWrite } from '../../../../../src/store/replica/group.js';
 import { Pacing } from '../../../../../src/store/replica/pacing.js';
 import {
@@ -191,10 +191,10 @@ test.each([
 });
 
 test('a leader asks at once for a batch that a link has lost', () => {
-  const sendNack = vi.fn();
+  const sendFrame = vi.fn();
   const writes = createWritePath({
     core: { role: 'leader' },
-    links: { buffers: new EntryBuffers(), identityOf: () => ({ uuid: 'b' }), sendNack },
+    links: { buffers: new EntryBuffers(), identityOf: () => ({ uuid: 'b' }), sendFrame },
     clock: systemClock,
   });
   const payload = Buffer.from('*1\r\n$4\r\nPING\r\n');
@@ -202,5 +202,7 @@ test('a leader asks at once for a batch that a link has lost', () => {
     const runs = [{ firstSeq, count: 1, watchIndex: 0, user: 0 }];
     writes.onProposal('b', { incarnation: 1, runs, payload, expiry: undefined });
   }
-  expect(sendNack.mock.calls).toEqual([['b', { reason: NackReason.gap, expectedSeq: 2 }]]);
+  expect(sendFrame.mock.calls).toEqual([
+    ['b', encodeNack({ reason: NackReason.gap, expectedSeq: 2 })],
+  ]);
 });
