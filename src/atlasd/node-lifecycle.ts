@@ -8,6 +8,7 @@ import { CONDITION } from '../base/conditions.js';
 import type { ConfigStatus } from '../base/config-status.js';
 import { Rng } from '../base/rng.js';
 import { sha1Hex } from '../base/sha1.js';
+import { formatEndpoint } from '../config/endpoint.js';
 import { Audit } from '../gateway/audit.js';
 import type { LogOutput } from '../observe/logger.js';
 import type { Timer } from '../platform/clock.js';
@@ -34,7 +35,6 @@ import { GroupMember, type RestartRequest } from '../store/replica/group-member.
 import { loadingGroup } from '../store/replica/loading-group.js';
 import { placementProfile } from '../store/replica/membership/declared-placement.js';
 import { offerProfile } from '../store/replica/membership/level-offer.js';
-import { formatAddress } from '../store/replica/membership/member-addresses.js';
 import type { ReloadBackoff } from '../store/replica/reload-backoff.js';
 import { hasOriginFailed } from '../store/replica/writes/failed-origins.js';
 import { buildUsers, ConfiguredUsers } from '../store/server/acl/configured-users.js';
@@ -215,7 +215,7 @@ export class NodeLifecycle {
     this.#loadingServer = null;
     if (config.backupTo !== '') await this.#scheduleBackups(server, config.backupTo);
     if (config.metricsEnabled) this.#metrics = new Metrics(server).withProcessMetrics();
-    const address = this.#listeners.map(({ host, port }) => formatAddress(host, port)).join(' ');
+    const address = this.#listeners.map(formatEndpoint).join(' ');
     logger.info('Listening', { address });
     void this.#waitUntilReady(server, shared).then((done) => {
       if (done) logger.info('Ready to accept connections', { address });
@@ -341,7 +341,9 @@ export class NodeLifecycle {
     this.#gateway = await listenOrExplain(at, '-gateway-listen', (each) =>
       openGateway(each, options),
     );
-    logger.info('HTTP API', { address: formatAddress(at.host, this.#gateway.port) });
+    logger.info('HTTP API', {
+      address: formatEndpoint({ host: at.host, port: this.#gateway.port }),
+    });
   }
 
   async #scheduleBackups(server: RespServer, to: string): Promise<void> {

@@ -94,7 +94,7 @@ export interface MachineState {
   readonly parts: Readonly<Record<string, unknown>>;
 }
 
-const DISCARD_RESULTS: ResultSink = { beforeApply: () => {}, applied: () => {} };
+export const DISCARD_RESULTS: ResultSink = { beforeApply: () => {}, applied: () => {} };
 const NO_USER = new ErrorReply('NOPERM The user of this connection no longer exists');
 const ENTRY_SKIPPED = new ErrorReply(
   'ERR The operator skipped the log entry of this command; it was not executed',

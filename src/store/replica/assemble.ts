@@ -2,15 +2,13 @@
 // receives the group's infrastructure (group-context.ts), and everything else by name.
 
 import { CONDITION, type ConditionSet } from '../../base/conditions.js';
-import type { Logger } from '../../observe/logger.js';
-import type { Platform } from '../../platform/platform.js';
+import { formatEndpoint } from '../../config/endpoint.js';
 import { blockThread } from '../../platform/stop-thread.js';
 import { originName } from '../machine/origins.js';
 import type { MemberProfile } from '../peer/handshake.js';
 import type { MemberAddress, PeerLinks } from '../peer/links.js';
 import type { PeerNet } from '../peer/peer-net.js';
 import type { Roster } from '../raft/types.js';
-import type { Config } from '../settings/load.js';
 import type { DiskSpace } from '../storage/disk-space.js';
 import { SEAL_FILE } from '../storage/stable-seal.js';
 import type { OpenedMember } from './boot/open-member.js';
@@ -20,7 +18,7 @@ import { Capacities } from './capacity.js';
 import { ClusterTime } from './cluster-time.js';
 import { DirectoryWatch } from './directory-watch.js';
 import { NODE_LAGGING, refusalFor } from './errors.js';
-import type { GroupContext } from './group-context.js';
+import type { GroupContext, MemberOptions } from './group-context.js';
 import { DiskMonitor } from './health/disk-monitor.js';
 import { FlushLatency } from './health/flush-latency.js';
 import { GroupHealth } from './health/group-health.js';
@@ -33,7 +31,6 @@ import { Applicants } from './membership/applicants.js';
 import type { Fence } from './membership/fence.js';
 import { Formation } from './membership/formation.js';
 import { LeaderChanges } from './membership/leader-changes.js';
-import { formatAddress } from './membership/member-addresses.js';
 import { Members, type MembersParts } from './membership/members.js';
 import { OwnCluster } from './membership/own-cluster.js';
 import type { PeerCheck } from './membership/peer-check.js';
@@ -61,14 +58,24 @@ import { DurableStream } from './writes/durable-stream.js';
 import { EntryMaker } from './writes/entry-maker.js';
 import { WritePath } from './writes/write-path.js';
 
-export interface AssemblyOptions {
-  readonly config: Config;
+/** What the program supplies to a running member. */
+export interface RunOptions extends MemberOptions {
   readonly limits: ReplicationLimits;
-  /** The highest feature level this program supports. */
-  readonly level: number;
-  readonly platform: Platform;
   readonly profile: MemberProfile;
-  readonly logger: Logger;
+  readonly reloadBackoff: ReloadBackoff;
+  /** Submits the client requests that have arrived, so that this turn includes them. */
+  readonly onTurnStart: () => void;
+  /** Flushes the replies of this turn to the clients. */
+  readonly onTurnEnd: () => void;
+  /** Called when local clients may have missed entries, and so messages or invalidations. */
+  readonly onGap: () => void;
+  /** Called when this node is back in a cluster that has continued without it. */
+  readonly onReturn: (absentMs: number) => void;
+  /** The number of client connections that this node has accepted. */
+  readonly acceptedConnections: () => number;
+}
+
+export interface AssemblyOptions extends RunOptions {
   readonly opened: OpenedMember;
   readonly settled: SettledMembers;
   readonly links: PeerLinks;
@@ -82,15 +89,8 @@ export interface AssemblyOptions {
   readonly reset: (reason: string) => void;
   /** Restarts this node from its own files. */
   readonly reload: (reason: string) => void;
-  readonly reloadBackoff: ReloadBackoff;
   /** Rotates the member key; null if the operator supplies the key file. */
   readonly replaceKey: (() => Promise<string>) | null;
-  readonly onTurnStart: () => void;
-  readonly onTurnEnd: () => void;
-  readonly onGap: () => void;
-  readonly onReturn: (absentMs: number) => void;
-  readonly acceptedConnections: () => number;
-  readonly fatal: (error: unknown) => void;
 }
 
 type AssemblyContext = GroupContext & Pick<GroupParts, 'health'> & Pick<MembersParts, 'times'>;
@@ -246,7 +246,7 @@ function makeReadWritePath(
     staleness: new Staleness({ core, machine, clock }),
     subscribers: new SubscriberCounts({ core, links, schedule }),
     lag: new LagMonitor({ core, machine, clock, logger, schedule, onBehind }),
-    applier: new Applier(core, machine, opened.entryApplier, writes.proposals, clock),
+    applier: new Applier({ ...context, entries: opened.entryApplier, sink: writes.proposals }),
     backpressure: new ApplyBackpressure(core, links, options.limits.unappliedBytesMax),
     integrity: new Integrity({
       ...context,
@@ -292,20 +292,13 @@ function makeAdministration(
     appendProbe: () => writes.proposeEmpty('tick'),
   });
   const administration = new Administration({
+    ...options,
     ...context,
     members,
     capacities,
     changes,
     leadership,
     time,
-    reset,
-    replaceKey: options.replaceKey,
-    peerCheck,
-    level: options.level,
-    config: options.config,
-    profile: options.profile,
-    timelines: options.timelines,
-    fence: options.fence,
     newUuid: () => options.platform.entropy.uuid(),
   });
   const known = settled.members;
@@ -365,35 +358,26 @@ function createVoterClocks(
   time: ClusterTime,
 ): VoterClocks {
   const clock = options.platform.clusterClock ?? options.platform.clock;
-  const savedLag = createSavedClockLag(options, time);
-  return new VoterClocks({ core, links, clock, time, savedLag, machine, logger });
-}
-
-function createSavedClockLag({ opened, fatal }: AssemblyOptions, time: ClusterTime): SavedClockLag {
-  return new SavedClockLag({
+  const { opened, fatal } = options;
+  const savedLag = new SavedClockLag({
     stored: opened.clockLag,
     clusterTime: () => time.forEntry(),
     save: (lag) => opened.stable.saveClockLag(opened.uuid, lag),
     fatal,
   });
+  return new VoterClocks({ core, links, clock, time, savedLag, machine, logger });
 }
 
 function makeMembership(options: AssemblyOptions, context: AssemblyContext): MembershipParts {
   const { config, platform, opened, settled, profile, peerCheck } = options;
-  const { advertiseAddr, raftAdvertiseAddr } = config;
   const shared: MembersParts = {
+    ...options,
     ...context,
     uuid: opened.uuid,
-    level: options.level,
-    profile,
-    respAddress: formatAddress(advertiseAddr.host, advertiseAddr.port),
-    raftAddress: formatAddress(raftAdvertiseAddr.host, raftAdvertiseAddr.port),
+    respAddress: formatEndpoint(config.advertiseAddr),
+    raftAddress: formatEndpoint(config.raftAdvertiseAddr),
     known: settled.members,
     setAsideLog: opened.setAsideLog,
-    peerCheck,
-    timelines: options.timelines,
-    fence: options.fence,
-    onCommitted: options.onCommitted,
   };
   const members = new Members(shared);
   const capacities = new Capacities(context, peerCheck, profile);

@@ -4,13 +4,11 @@
 import { OperationalError } from '../../base/errors.js';
 import { FLOOR_LEVEL } from '../../base/feature-levels.js';
 import { MissingValueError } from '../../base/value-storage.js';
-import type { Logger } from '../../observe/logger.js';
+import { formatEndpoint } from '../../config/endpoint.js';
 import { DiskError, isDiskFull } from '../../platform/disk-fault.js';
 import { listenOrExplain } from '../../platform/listen.js';
-import type { Platform } from '../../platform/platform.js';
 import { waitUntil } from '../../platform/wait-until.js';
-import type { Catalogue } from '../commands/catalogue.js';
-import type { MemberIdentity, MemberProfile } from '../peer/handshake.js';
+import type { MemberIdentity } from '../peer/handshake.js';
 import type { DiskFailure } from '../peer/health-codec.js';
 import { PeerLinks } from '../peer/links.js';
 import { PeerNet } from '../peer/peer-net.js';
@@ -18,7 +16,7 @@ import { allMembers, membershipOf } from '../raft/membership.js';
 import { rosterMember } from '../raft/roster.js';
 import type { Config } from '../settings/load.js';
 import type { LogStore } from '../storage/log-store.js';
-import { assemble, type GroupParts } from './assemble.js';
+import { assemble, type GroupParts, type RunOptions } from './assemble.js';
 import { Contact } from './boot/contact.js';
 import { forgetKey, type MemberSecurity, readSecurity, replaceKey } from './boot/member-key.js';
 import { newestMembership, type OpenedMember, openMember } from './boot/open-member.js';
@@ -30,15 +28,14 @@ import {
 import { SeedNodes, seeksCluster } from './boot/seed-nodes.js';
 import { configuredMembers, type SettledMembers, settleMembers } from './boot/settle-members.js';
 import { SpaceWait } from './boot/space-wait.js';
-import { type ReplicationLimits, tickMsOf } from './boot/start-core.js';
+import { tickMsOf } from './boot/start-core.js';
 import { estimateDiskCapacity } from './capacity.js';
 import type { Group } from './group.js';
 import { Fence } from './membership/fence.js';
-import { formatAddress, formatMembers, formatRoster } from './membership/member-addresses.js';
+import { formatMembers, formatRoster } from './membership/member-addresses.js';
 import { PeerCheck } from './membership/peer-check.js';
 import { type GuardedLog, TimelineGuard } from './membership/timeline-guard.js';
 import { PeerPort } from './peer-port.js';
-import type { ReloadBackoff } from './reload-backoff.js';
 import { ServerPort } from './server-port.js';
 import { decodeEntry } from './writes/core-entry.js';
 
@@ -52,35 +49,14 @@ export interface RestartRequest {
   readonly kind: 'forget' | 'rejoin' | 'reload';
 }
 
-export interface GroupMemberOptions {
-  readonly config: Config;
-  readonly limits: ReplicationLimits;
-  /** All commands; scripts may call some of them. */
-  readonly commands: Catalogue;
-  /** The highest feature level this program supports. */
-  readonly level: number;
-  readonly platform: Platform;
-  readonly profile: MemberProfile;
-  readonly logger: Logger;
+/** `fatal` exits the process. */
+export interface GroupMemberOptions extends RunOptions {
   /** Rejects if a client port is unavailable. Called before this node contacts any peer. */
   readonly checkPorts: () => Promise<void>;
-  /** Submits the client requests that have arrived, so that this turn includes them. */
-  readonly onTurnStart: () => void;
-  /** Flushes the replies of this turn to the clients. */
-  readonly onTurnEnd: () => void;
-  /** Called when local clients may have missed entries, and so messages or invalidations. */
-  readonly onGap: () => void;
-  /** Called when this node is back in a cluster that has continued without it. */
-  readonly onReturn: (absentMs: number) => void;
-  /** The number of client connections that this node has accepted. */
-  readonly acceptedConnections: () => number;
   /** Whether protected mode covers the Raft port. CONFIG SET can change that. */
   readonly isProtectedMode: () => boolean;
   /** Calls abandon(), then starts another member on the same directories. */
   readonly restart: (order: RestartRequest) => void;
-  readonly reloadBackoff: ReloadBackoff;
-  /** Exits the process. */
-  readonly fatal: (error: unknown) => void;
 }
 
 const TRANSFER_WAIT_MS_MIN = 1000;
@@ -426,9 +402,7 @@ export class GroupMember {
       entropy,
       logger,
       key,
-      invited: (keys) => {
-        this.#peerCheck.invitedBy = keys;
-      },
+      invited: (keys) => this.acceptInvitationsFrom(keys),
       isMember: () => {
         const roster = this.parts?.core.membership.roster;
         return roster !== undefined && rosterMember(roster, config.raftNodeId) !== null;
@@ -576,8 +550,6 @@ export class GroupMember {
     const { config, level, profile } = this.#options;
     const { raftNodeId: nodeId, advertiseAddr, raftAdvertiseAddr } = config;
     const { uuid, admission: standing } = this.#openedMember!;
-    const respAddress = formatAddress(advertiseAddr.host, advertiseAddr.port);
-    const raftAddress = formatAddress(raftAdvertiseAddr.host, raftAdvertiseAddr.port);
     const { clusterId } = this.#peerCheck;
     // Other new nodes compare peer lists, and may not get a second handshake from this node.
     const members = formatMembers(configuredMembers(config));
@@ -588,8 +560,8 @@ export class GroupMember {
       timeline: this.#timelines.current,
       standing,
       level,
-      respAddress,
-      raftAddress,
+      respAddress: formatEndpoint(advertiseAddr),
+      raftAddress: formatEndpoint(raftAdvertiseAddr),
       members,
       ...profile,
     };

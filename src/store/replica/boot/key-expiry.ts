@@ -4,10 +4,9 @@
 import type { LogRecord } from '../../../base/log-entry.js';
 import type { EventName, KeyspaceListener } from '../../keyspace/events.js';
 import { NODE } from '../../machine/acl/users.js';
-import type { Machine } from '../../machine/machine.js';
+import { DISCARD_RESULTS, type Machine } from '../../machine/machine.js';
 import { buildPayload } from '../../machine/payload.js';
 import { encodeCommand } from '../../resp/request.js';
-import { NULL_RESULT_SINK } from './own-data.js';
 
 export interface KeyEvent {
   /** The entry's index, and its Unix time in ms. */
@@ -131,6 +130,6 @@ export class KeyReplay implements KeyspaceListener {
   ): void {
     const { appliedIndex, appliedTerm: term } = this.#machine;
     const rest = { runs: [], payload: Buffer.alloc(0), ...record };
-    this.#machine.apply({ index: appliedIndex + 1, term, ...rest }, NULL_RESULT_SINK);
+    this.#machine.apply({ index: appliedIndex + 1, term, ...rest }, DISCARD_RESULTS);
   }
 }

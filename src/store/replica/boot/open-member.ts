@@ -7,8 +7,6 @@ import type { LoggedRecord } from '../../../base/log-entry.js';
 import type { SetAsideLog } from '../../../base/set-aside-log.js';
 import type { LogFields, Logger } from '../../../observe/logger.js';
 import type { Disk } from '../../../platform/disk.js';
-import type { Platform } from '../../../platform/platform.js';
-import type { Catalogue } from '../../commands/catalogue.js';
 import { Machine } from '../../machine/machine.js';
 import { originName } from '../../machine/origins.js';
 import type { MemberAddress } from '../../peer/links.js';
@@ -43,6 +41,7 @@ import {
 } from '../../storage/stable-store.js';
 import { damagedSnapshot } from '../../storage/storage-errors.js';
 import type { ValueFile } from '../../storage/value-file.js';
+import type { MemberOptions } from '../group-context.js';
 import { addressesOf, parseRoster } from '../membership/member-addresses.js';
 import type { ReloadBackoff } from '../reload-backoff.js';
 import { membershipOfSnapshot, parseAux } from '../snapshots/snapshot-aux.js';
@@ -57,20 +56,12 @@ import { renameIfNeeded } from './rename.js';
 import { replayPrefix } from './replay-log.js';
 import { upgradeData } from './upgrade-data.js';
 
-export interface OpenOptions extends MemberValueOptions {
-  readonly config: Config;
-  /** All commands; scripts may call some of them. */
-  readonly commands: Catalogue;
-  /** The highest feature level this program supports. */
-  readonly level: number;
-  readonly platform: Platform;
-  readonly logger: Logger;
+export interface OpenOptions extends MemberOptions, MemberValueOptions {
   /** Bytes of the log that are written and synced at a time. */
   readonly logPieceBytes?: number;
   /** Memory for the tail of the log. The entries before the tail are applied from disk. */
   readonly logTailBytes?: number;
   readonly reloadBackoff?: ReloadBackoff;
-  readonly fatal: (error: unknown) => void;
 }
 
 /** What loading the snapshot and the log leaves for the Raft group. */
@@ -234,7 +225,7 @@ async function openDirectories(
   const nodeId = config.raftNodeId;
   try {
     await upgradeData(options);
-    await renameIfNeeded({ ...options, stable });
+    await renameIfNeeded(options, stable);
   } catch (error) {
     // A rejoining node discards its old log below, so damage does not matter.
     if (!(await stable.load()).rejoining || !isDamage(error)) throw error;

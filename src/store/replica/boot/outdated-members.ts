@@ -4,7 +4,6 @@
 
 import { OperationalError } from '../../../base/errors.js';
 import { BASE_LEVEL, FLOOR_LEVEL } from '../../../base/feature-levels.js';
-import type { Logger } from '../../../observe/logger.js';
 import type { Clock } from '../../../platform/clock.js';
 import { pause } from '../../../platform/deadline.js';
 import type { Platform } from '../../../platform/platform.js';
@@ -13,10 +12,10 @@ import { FrameDecoder, FrameKind } from '../../peer/frame.js';
 import { encodeJson, type MemberIdentity, PROTOCOL_VERSION } from '../../peer/handshake.js';
 import type { MemberAddress } from '../../peer/links.js';
 import type { PeerNet } from '../../peer/peer-net.js';
-import type { Config } from '../../settings/load.js';
 import { FIRST_FORMAT, oldestFormatIn } from '../../storage/data-format.js';
 import { AOF_DIRECTORY } from '../../storage/manifest.js';
 import { SealFile } from '../../storage/stable-seal.js';
+import type { MemberOptions } from '../group-context.js';
 import { offeredLevel } from '../membership/level-offer.js';
 import { addressesOf, parseRoster } from '../membership/member-addresses.js';
 import { configuredMembers } from './settle-members.js';
@@ -30,10 +29,8 @@ type MemberLevels = Pick<MemberIdentity, 'level' | 'maxLevel'>;
 /** Resolves with null if the member does not answer. */
 type LevelProbe = (member: MemberAddress) => Promise<MemberLevels | null>;
 
-export interface OutdatedMembersParts {
-  readonly config: Config;
-  readonly platform: Platform;
-  readonly logger: Logger;
+export interface OutdatedMembersParts
+  extends Pick<MemberOptions, 'config' | 'platform' | 'logger'> {
   readonly isCancelled: () => boolean;
 }
 

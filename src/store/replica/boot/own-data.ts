@@ -7,7 +7,7 @@ import type { Platform } from '../../../platform/platform.js';
 import { pointTooEarlyError } from '../../backup/catalogue.js';
 import { isWithin, type RestorePoint, reaches, type TimedIndex } from '../../backup/moment.js';
 import { LuaInterpreter } from '../../lua/lua-vm.js';
-import type { Machine } from '../../machine/machine.js';
+import { DISCARD_RESULTS, type Machine } from '../../machine/machine.js';
 import type { EntryMark } from '../../settings/entry-mark.js';
 import { findBackup, type OwnBackup } from '../../storage/backup.js';
 import { AOF_DIRECTORY } from '../../storage/manifest.js';
@@ -27,8 +27,6 @@ export interface OwnDataOptions {
   readonly skipEntry: readonly EntryMark[];
   readonly logger: Pick<Logger, 'warn' | 'error'>;
 }
-
-export const NULL_RESULT_SINK = { beforeApply: () => {}, applied: () => {} };
 
 /** Where a log replay ended. */
 export interface ReplayEnd {
@@ -85,7 +83,7 @@ export async function loadOwnData(
   const applier = new EntryApplier(machine, skipEntry, logger);
   for await (const records of allRecords(log)) {
     const wanted = records.filter(({ record }) => isWithin(record, moment));
-    for (const entry of wanted) applier.apply(entry, NULL_RESULT_SINK);
+    for (const entry of wanted) applier.apply(entry, DISCARD_RESULTS);
     if (wanted.length < records.length) break;
   }
   const last = { index: machine.appliedIndex, time: machine.time };

@@ -1,9 +1,6 @@
 // Renames a single-node cluster's member to or from the default node ID. Its data becomes the first
 // snapshot of a new cluster under the new ID. An interrupted rename starts over.
 
-import type { Logger } from '../../../observe/logger.js';
-import type { Platform } from '../../../platform/platform.js';
-import type { Catalogue } from '../../commands/catalogue.js';
 import { Machine } from '../../machine/machine.js';
 import { atlasSettings } from '../../settings/atlas-settings.js';
 import type { Config } from '../../settings/load.js';
@@ -11,19 +8,11 @@ import { findBackup } from '../../storage/backup.js';
 import { installStagedLog } from '../../storage/foreign-data.js';
 import type { StableState } from '../../storage/stable-state.js';
 import type { StableStore } from '../../storage/stable-store.js';
+import type { MemberOptions } from '../group-context.js';
 import { parseRoster } from '../membership/member-addresses.js';
 import { writeFirstSnapshot } from './first-snapshot.js';
 import { withValueFile } from './open-value-file.js';
 import { loadOwnData, luaOf } from './own-data.js';
-
-export interface RenameOptions {
-  readonly config: Config;
-  readonly commands: Catalogue;
-  readonly platform: Platform;
-  readonly logger: Logger;
-  readonly stable: StableStore;
-  readonly fatal: (error: unknown) => void;
-}
 
 /** True if the ID has changed to or from the default, and the cluster has no other member. */
 function needsRename(
@@ -37,8 +26,8 @@ function needsRename(
   return isAlone && (wasUnnamed || origins.raftNodeId.source === 'default');
 }
 
-export async function renameIfNeeded(options: RenameOptions): Promise<void> {
-  const { config, commands, platform, logger, stable, fatal } = options;
+export async function renameIfNeeded(options: MemberOptions, stable: StableStore): Promise<void> {
+  const { config, commands, platform, logger, fatal } = options;
   const { clock, disk, entropy } = platform;
   const { dataDir, raftNodeId: nodeId, skipEntry } = config;
   const state = await stable.load();

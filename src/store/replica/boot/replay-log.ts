@@ -4,11 +4,11 @@
 import type { Logger } from '../../../observe/logger.js';
 import type { Clock } from '../../../platform/clock.js';
 import { Pacer } from '../../../platform/pacer.js';
+import { DISCARD_RESULTS } from '../../machine/machine.js';
 import type { SnapshotMeta } from '../../raft/types.js';
 import type { RecordBatches } from '../../storage/read-log.js';
 import { entryOf } from '../writes/core-entry.js';
 import type { EntryApplier } from '../writes/entry-applier.js';
-import { NULL_RESULT_SINK } from './own-data.js';
 
 /** The node answers probes between slices. */
 const SLICE_MS = 20;
@@ -31,7 +31,7 @@ export async function replayPrefix(
   for await (const records of prefix) {
     for (const logged of records) {
       const { index, term, membership } = entryOf(logged);
-      if (!applier.isBlocked) applier.apply(logged, NULL_RESULT_SINK);
+      if (!applier.isBlocked) applier.apply(logged, DISCARD_RESULTS);
       // A log without a snapshot begins with a membership.
       applied = { index, term, membership: membership ?? applied!.membership };
       bytes += logged.bytes.length;

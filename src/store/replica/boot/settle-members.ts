@@ -2,12 +2,13 @@
 // otherwise starts it alone. The result is stored for later starts. If a single-node cluster is
 // restarted with peers, own-cluster.ts decides who joins whom.
 
+import { formatEndpoint } from '../../../config/endpoint.js';
 import type { Logger } from '../../../observe/logger.js';
 import type { MemberAddress } from '../../peer/links.js';
 import { allMembers } from '../../raft/membership.js';
 import { initialRoster } from '../../raft/roster.js';
 import type { Config } from '../../settings/load.js';
-import { formatAddress, formatRoster } from '../membership/member-addresses.js';
+import { formatRoster } from '../membership/member-addresses.js';
 import type { Contact, Invitation } from './contact.js';
 import { newestMembership, type OpenedMember } from './open-member.js';
 
@@ -59,7 +60,7 @@ export function configuredMembers({ raftMembers }: Config): readonly MemberAddre
 }
 
 function formatInitialRoster(members: readonly MemberAddress[]): string {
-  const rows = members.map(({ id, host, port }) => ({ id, address: formatAddress(host, port) }));
+  const rows = members.map((member) => ({ id: member.id, address: formatEndpoint(member) }));
   return formatRoster(initialRoster(rows));
 }
 

@@ -8,14 +8,14 @@ import { isWithin, type RestorePoint, type TimedIndex } from '../../backup/momen
 import { SNAPSHOT, storedName } from '../../backup/names.js';
 import { readSegments } from '../../backup/read-log.js';
 import { explainReadError } from '../../backup/removal.js';
-import type { Machine } from '../../machine/machine.js';
+import { DISCARD_RESULTS, type Machine } from '../../machine/machine.js';
 import type { SnapshotMeta } from '../../raft/types.js';
 import { loadRdbFile } from '../../storage/rdb/reader.js';
 import { SnapshotWriter } from '../../storage/rdb/snapshot-writer.js';
 import { LogAssembler } from '../../storage/segment.js';
 import { auxOf, parseAux, withState } from '../snapshots/snapshot-aux.js';
 import { EntryApplier } from '../writes/entry-applier.js';
-import { NULL_RESULT_SINK, type OwnDataOptions, type ReplayEnd } from './own-data.js';
+import type { OwnDataOptions, ReplayEnd } from './own-data.js';
 
 /** The digest of the state at an entry. */
 export interface KnownDigest {
@@ -69,7 +69,7 @@ export async function loadStoredData(
     for (const entry of log.records) {
       if (!isWithin(entry.record, moment)) return { last, endsEarly: false };
       if (entry.record.index > abandonedAfter) return { last, endsEarly: true };
-      applier.apply(entry, NULL_RESULT_SINK);
+      applier.apply(entry, DISCARD_RESULTS);
       last = entry.record;
       check();
     }

@@ -3,31 +3,18 @@
 // old ones and then replace them. Until then, the old version can still start and an interrupted
 // conversion starts over.
 
-import type { Logger } from '../../../observe/logger.js';
-import type { Platform } from '../../../platform/platform.js';
-import type { Catalogue } from '../../commands/catalogue.js';
 import { Machine } from '../../machine/machine.js';
-import type { Config } from '../../settings/load.js';
 import { DATA_FORMAT, oldestFormatIn } from '../../storage/data-format.js';
 import { installStagedLog, StagedLogDirectory } from '../../storage/foreign-data.js';
 import { AOF_DIRECTORY, MANIFEST_NAME, parseManifest } from '../../storage/manifest.js';
 import { loadRdbFile } from '../../storage/rdb/reader.js';
 import { readLog } from '../../storage/read-log.js';
+import type { MemberOptions } from '../group-context.js';
 import { auxOf, parseAux } from '../snapshots/snapshot-aux.js';
 import { writeSnapshot } from './first-snapshot.js';
 
-export interface UpgradeOptions {
-  readonly config: Config;
-  readonly commands: Catalogue;
-  /** The highest feature level this program supports. */
-  readonly level: number;
-  readonly platform: Platform;
-  readonly logger: Logger;
-  readonly fatal: (error: unknown) => void;
-}
-
 /** Does nothing if the format is current. Rejects with an OperationalError. */
-export async function upgradeData(options: UpgradeOptions): Promise<void> {
+export async function upgradeData(options: MemberOptions): Promise<void> {
   const { config, commands, level, platform, logger } = options;
   const { disk, clock } = platform;
   const { dataDir } = config;

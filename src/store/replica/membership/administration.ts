@@ -3,6 +3,7 @@
 // membership change is answered when it is committed. One change runs at a time; the core refuses a
 // second one.
 
+import { formatEndpoint } from '../../../config/endpoint.js';
 import { waitUntil } from '../../../platform/wait-until.js';
 import {
   type AdminOutcome,
@@ -28,7 +29,7 @@ import { askToJoin } from './join-request.js';
 import type { LeaderChanges } from './leader-changes.js';
 import { done, LeaderRequests, refused, unknown } from './leader-requests.js';
 import { LevelOffer, type LevelOfferParts, levelRefusal, OFFER_REQUEST } from './level-offer.js';
-import { formatAddress, parseAddress } from './member-addresses.js';
+import { parseAddress } from './member-addresses.js';
 import type { MemberLookup } from './member-facts.js';
 import { MemberReports, REPORT_REQUEST } from './member-reports.js';
 import {
@@ -351,7 +352,7 @@ export class Administration {
   /** Adds all of these nodes or none. Each must first confirm that it is empty. */
   async addAll(nodes: readonly MemberAddress[]): Promise<AdminOutcome> {
     const answers = await Promise.all(
-      nodes.map(({ id, host, port }) => this.#inviteNewcomer(id, formatAddress(host, port))),
+      nodes.map((node) => this.#inviteNewcomer(node.id, formatEndpoint(node))),
     );
     const faults = answers.filter((answer) => typeof answer === 'string');
     if (faults.length > 0) return refused(faults.join('; '));

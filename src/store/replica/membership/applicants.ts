@@ -3,7 +3,7 @@
 // cluster secret, or if all nodes are on this machine and there is no data yet. Once any member has
 // been removed, only the operator can add applicants, since one might be the removed node.
 
-import { isLoopback } from '../../../config/endpoint.js';
+import { formatEndpoint, isLoopback } from '../../../config/endpoint.js';
 import { parseNodeId } from '../../../config/peers.js';
 import { InvalidValue } from '../../../config/problem.js';
 import { type HandshakeRefusal, type Hello, refusalOf } from '../../peer/handshake.js';
@@ -12,7 +12,7 @@ import { allMembers } from '../../raft/membership.js';
 import type { GroupStatus } from '../group.js';
 import type { GroupContext } from '../group-context.js';
 import type { Administration } from './administration.js';
-import { formatAddress, parseAddress, parseMembers } from './member-addresses.js';
+import { parseAddress, parseMembers } from './member-addresses.js';
 import type { Members } from './members.js';
 import { hasData } from './own-cluster.js';
 
@@ -49,7 +49,7 @@ export class Applicants {
     const members = allMembers(core.membership);
     return [...this.#awaitingOperator.values()]
       .filter(({ id, at }) => at > since && !members.includes(id))
-      .map(({ id, host, port }) => ({ id, address: formatAddress(host, port) }));
+      .map((member) => ({ id: member.id, address: formatEndpoint(member) }));
   }
 
   /**
@@ -87,7 +87,7 @@ export class Applicants {
     const { core, clock, administration, logger } = this.#parts;
     if (this.#isAdding || core.leader === '' || clock.monotonic() < this.#nextAddAt) return;
     this.#isAdding = true;
-    const address = formatAddress(host, port);
+    const address = formatEndpoint({ host, port });
     const role = core.membership.roster.replication === undefined ? [] : ['spare'];
     const { outcome, text } = await administration.run(['addpeer', id, address, ...role]);
     this.#isAdding = false;

@@ -4,20 +4,15 @@
 // delays the election only once it has made contact.
 
 import { nextBackoffMs } from '../../../base/backoff.js';
-import type { LoggedRecord } from '../../../base/log-entry.js';
-import type { LogFields, Logger } from '../../../observe/logger.js';
-import type { Clock } from '../../../platform/clock.js';
+import { formatEndpoint } from '../../../config/endpoint.js';
+import type { LogFields } from '../../../observe/logger.js';
 import type { MemberAddress } from '../../peer/links.js';
-import type { RaftCore } from '../../raft/core.js';
-import { formatAddress, parseAddress, parseMembers } from './member-addresses.js';
+import type { GroupContext } from '../group-context.js';
+import { parseAddress, parseMembers } from './member-addresses.js';
 import type { LastGreeting, PeerCheck } from './peer-check.js';
 
-export interface FormationParts {
-  readonly nodeId: string;
-  readonly core: RaftCore<LoggedRecord>;
+export interface FormationParts extends Pick<GroupContext, 'nodeId' | 'core' | 'clock' | 'logger'> {
   readonly peerCheck: PeerCheck;
-  readonly clock: Clock;
-  readonly logger: Logger;
   /** The members this node was started with. */
   readonly known: readonly MemberAddress[];
   /** Peers that the operator has excluded from the wait. */
@@ -162,5 +157,5 @@ function idsOf(members: readonly MemberAddress[]): string {
 }
 
 function namesOf(members: readonly MemberAddress[]): string {
-  return members.map(({ id, host, port }) => `${id} (${formatAddress(host, port)})`).join(', ');
+  return members.map((member) => `${member.id} (${formatEndpoint(member)})`).join(', ');
 }

@@ -2,6 +2,7 @@
 // state that both automatic and manual changes are planned from.
 
 import { assert } from '../../../base/assert.js';
+import { formatEndpoint } from '../../../config/endpoint.js';
 import { allMembers } from '../../raft/membership.js';
 import { withVouchers } from '../../raft/roster.js';
 import type { Membership, PeerStatus, Roster, RosterMember } from '../../raft/types.js';
@@ -10,7 +11,7 @@ import type { Capacities } from '../capacity.js';
 import { STEADY_MS } from '../health/standing-times.js';
 import { declaredPlacement } from './declared-placement.js';
 import { levelRefusal, offeredLevel } from './level-offer.js';
-import { formatAddress, parseAddress } from './member-addresses.js';
+import { parseAddress } from './member-addresses.js';
 import type { MemberFacts, MemberLookup, PlannedChange } from './member-facts.js';
 import type { Members, MembersParts } from './members.js';
 import { firstRoster, planChange } from './membership-plan.js';
@@ -196,7 +197,7 @@ export class LeaderChanges {
       fresh: clock.monotonic() - greeting.at < GREETING_TTL_MS,
     };
     const endpoint = links.endpointOf(id);
-    const reachedAt = endpoint === null ? '' : formatAddress(endpoint.host, endpoint.port);
+    const reachedAt = endpoint === null ? '' : formatEndpoint(endpoint);
     const tooSmall = this.#parts.capacities.refusal(id);
     const times = this.#parts.times.timesOf(id);
     // Under load, a member behind a long link is always a round trip behind.

@@ -2,6 +2,7 @@
 // stored roster.
 
 import { parseJson } from '../../../base/json.js';
+import { formatEndpoint } from '../../../config/endpoint.js';
 import type { MemberAddress } from '../../peer/links.js';
 import { rosterFrom } from '../../raft/membership-json.js';
 import { initialRoster, NO_ROSTER } from '../../raft/roster.js';
@@ -10,12 +11,8 @@ import type { Roster } from '../../raft/types.js';
 const MEMBER_PATTERN =
   /^([^=,\s]{1,200})=(?:\[([0-9A-Fa-f:.]+)\]|([^[\]:,\s]+)):([1-9][0-9]{0,4})$/;
 
-export function formatAddress(host: string, port: number): string {
-  return host.includes(':') ? `[${host}]:${port}` : `${host}:${port}`;
-}
-
 export function formatMembers(members: readonly MemberAddress[]): string {
-  return members.map(({ id, host, port }) => `${id}=${formatAddress(host, port)}`).join(',');
+  return members.map((member) => `${member.id}=${formatEndpoint(member)}`).join(',');
 }
 
 /** Returns null for invalid input. */
@@ -39,7 +36,7 @@ export function parseRoster(text: string | null): Roster {
   const members = parseMembers(text ?? '');
   if (members !== null) {
     return initialRoster(
-      members.map(({ id, host, port }) => ({ id, address: formatAddress(host, port) })),
+      members.map((member) => ({ id: member.id, address: formatEndpoint(member) })),
     );
   }
   return rosterFrom(parseJson(text ?? '')) ?? NO_ROSTER;

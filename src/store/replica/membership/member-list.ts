@@ -1,25 +1,21 @@
 // The members as an operator sees them (RAFT.LISTPEERS, INFO, metrics).
 
 import { conditionNames } from '../../../base/conditions.js';
-import type { LoggedRecord } from '../../../base/log-entry.js';
 import type { MemberProfile } from '../../peer/handshake.js';
 import type { PeerLinks } from '../../peer/links.js';
-import type { RaftCore } from '../../raft/core.js';
 import { allMembers, isJoint, sameMembership } from '../../raft/membership.js';
 import { priorityOf } from '../../raft/placement.js';
 import { rosterMember } from '../../raft/roster.js';
 import type { Membership } from '../../raft/types.js';
 import type { MemberInfo, MembershipStatus } from '../group.js';
+import type { GroupContext } from '../group-context.js';
 import type { GroupHealth } from '../health/group-health.js';
 import type { StandingTimes } from '../health/standing-times.js';
 
-export interface ListSources {
-  readonly nodeId: string;
+export interface ListSources extends Pick<GroupContext, 'nodeId' | 'core' | 'links'> {
   /** Where clients reach this node, `host:port`. */
   readonly respAddress: string;
   readonly profile: MemberProfile;
-  readonly core: RaftCore<LoggedRecord>;
-  readonly links: PeerLinks;
   readonly health: GroupHealth;
   readonly times: StandingTimes;
 }

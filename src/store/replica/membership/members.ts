@@ -3,6 +3,7 @@
 // was started with is used until there is a roster.
 
 import type { SetAsideLog } from '../../../base/set-aside-log.js';
+import { formatEndpoint } from '../../../config/endpoint.js';
 import type { MemberIdentity, MemberProfile } from '../../peer/handshake.js';
 import type { MemberAddress } from '../../peer/links.js';
 import { allMembers, membershipOf } from '../../raft/membership.js';
@@ -14,7 +15,7 @@ import type { GroupHealth } from '../health/group-health.js';
 import type { StandingTimes } from '../health/standing-times.js';
 import type { Fence } from './fence.js';
 import { offeredLevel } from './level-offer.js';
-import { formatAddress, formatMembers, parseAddress } from './member-addresses.js';
+import { formatMembers, parseAddress } from './member-addresses.js';
 import { listMembers, pendingChange } from './member-list.js';
 import type { PeerCheck } from './peer-check.js';
 import type { TimelineGuard } from './timeline-guard.js';
@@ -103,7 +104,7 @@ export class Members {
     const address = rosterMember(core.membership.roster, id)?.address ?? '';
     if (address !== '') return address;
     const member = known.find((each) => each.id === id);
-    if (member !== undefined) return formatAddress(member.host, member.port);
+    if (member !== undefined) return formatEndpoint(member);
     return peerCheck.lastGreeting(id)?.address ?? '';
   }
 

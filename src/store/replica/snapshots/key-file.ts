@@ -1,27 +1,20 @@
 // Exports an RDB file for Redis replicas. It contains keys and functions, but no users or settings.
 
-import type { Clock } from '../../../platform/clock.js';
-import { type Disk, readBytes } from '../../../platform/disk.js';
+import { readBytes } from '../../../platform/disk.js';
 import { Pacer } from '../../../platform/pacer.js';
-import type { Machine } from '../../machine/machine.js';
 import { FUNCTIONS } from '../../storage/rdb/format.js';
 import { SnapshotWriter } from '../../storage/rdb/snapshot-writer.js';
 import type { SnapshotSink } from '../../storage/snapshot-sink.js';
 import type { KeyFile } from '../group.js';
+import type { GroupContext } from '../group-context.js';
 import { SLICE_MS, writeInSlices } from './snapshot-walk.js';
-
-interface KeyFileDependencies {
-  readonly machine: Machine;
-  readonly disk: Disk;
-  readonly clock: Clock;
-}
 
 /**
  * `begun` is called at the instant that the file captures. `onSlice` is called after each time
  * slice, and may throw to cancel. On failure the file is removed.
  */
 export async function writeKeyFile(
-  { machine, disk, clock }: KeyFileDependencies,
+  { machine, disk, clock }: Pick<GroupContext, 'machine' | 'disk' | 'clock'>,
   sink: SnapshotSink,
   isForValkey: boolean,
   begun: () => void,

@@ -3,22 +3,17 @@
 
 import { OperationalError } from '../../../base/errors.js';
 import type { LoggedRecord } from '../../../base/log-entry.js';
-import type { Clock } from '../../../platform/clock.js';
 import { pause } from '../../../platform/deadline.js';
-import type { Disk } from '../../../platform/disk.js';
 import { Pacer } from '../../../platform/pacer.js';
 import type { CopiedSegment, LogCopy } from '../../backup/copy.js';
 import type { LogPosition } from '../../backup/moment.js';
 import type { Machine } from '../../machine/machine.js';
 import { HistoryReader } from '../../storage/log-history.js';
-import type { LogStore } from '../../storage/log-store.js';
 import { segmentHeader } from '../../storage/segment.js';
+import type { GroupContext } from '../group-context.js';
 import { SLICE_MS } from './snapshot-walk.js';
 
-export interface LogCopyParts {
-  readonly store: LogStore;
-  readonly disk: Disk;
-  readonly clock: Clock;
+export interface LogCopyParts extends Pick<GroupContext, 'store' | 'disk' | 'clock'> {
   readonly machine: Pick<Machine, 'appliedIndex'>;
   /** UUID of this member's data directory. */
   readonly uuid: () => string;

@@ -2,16 +2,14 @@
 // verify it.
 
 import { assert } from '../../../base/assert.js';
-import type { Clock } from '../../../platform/clock.js';
-import type { Disk } from '../../../platform/disk.js';
 import { Pacer } from '../../../platform/pacer.js';
-import type { Machine } from '../../machine/machine.js';
 import type { SnapshotMeta } from '../../raft/types.js';
 import type { AuxFields } from '../../storage/rdb/format.js';
 import { verifyRdb } from '../../storage/rdb/reader.js';
 import { SnapshotWriter } from '../../storage/rdb/snapshot-writer.js';
 import type { SnapshotSink } from '../../storage/snapshot-sink.js';
 import type { SnapshotBacklog } from '../group.js';
+import type { GroupContext } from '../group-context.js';
 import { auxOf, checkWritten, withState } from './snapshot-aux.js';
 
 /** Keys written between clock checks, which takes tens of microseconds. */
@@ -39,10 +37,7 @@ const CATCH_UP_SLICE_MS = 4;
 const IDLE_PERIOD_MS = 1000;
 const IDLE_REQUESTS_MAX = 20;
 
-export interface WalkPorts {
-  readonly machine: Machine;
-  readonly disk: Disk;
-  readonly clock: Clock;
+export interface WalkPorts extends Pick<GroupContext, 'machine' | 'disk' | 'clock'> {
   /** The present size of the log. */
   readonly logBytes: () => number;
   /** The size of the log at which a snapshot is due. */

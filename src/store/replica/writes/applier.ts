@@ -2,10 +2,8 @@
 // does not delay heartbeats.
 
 import { assert } from '../../../base/assert.js';
-import type { LoggedRecord } from '../../../base/log-entry.js';
-import type { Clock } from '../../../platform/clock.js';
-import type { Machine, ResultSink } from '../../machine/machine.js';
-import type { RaftCore } from '../../raft/core.js';
+import { DISCARD_RESULTS, type ResultSink } from '../../machine/machine.js';
+import type { GroupContext } from '../group-context.js';
 import type { EntryApplier } from './entry-applier.js';
 
 /** Bytes of entries taken from the core at a time. */
@@ -15,14 +13,14 @@ const SLICE_MS = 8;
 const CAPACITY_SHARE_MAX = 5 / 4;
 /** The old values may always take this much. */
 const SAVED_BYTES_MIN = 64 * 2 ** 20;
-const NO_RESULTS: ResultSink = { beforeApply: () => {}, applied: () => {} };
+
+export interface ApplierParts extends Pick<GroupContext, 'core' | 'machine' | 'clock'> {
+  readonly entries: EntryApplier;
+  readonly sink: ResultSink;
+}
 
 export class Applier {
-  readonly #core: RaftCore<LoggedRecord>;
-  readonly #machine: Machine;
-  readonly #entries: EntryApplier;
-  readonly #sink: ResultSink;
-  readonly #clock: Clock;
+  readonly #parts: ApplierParts;
   /** Entries up to here are applied for the second time: no client waits for their results. */
   #replayEnd = 0;
   /** Called after a checkpoint is applied and before the next entry is. */
@@ -30,28 +28,18 @@ export class Applier {
   /** The amount of data that fits into this node's memory. */
   capacity = Number.POSITIVE_INFINITY;
 
-  constructor(
-    core: RaftCore<LoggedRecord>,
-    machine: Machine,
-    entries: EntryApplier,
-    sink: ResultSink,
-    clock: Clock,
-  ) {
-    this.#core = core;
-    this.#machine = machine;
-    this.#entries = entries;
-    this.#sink = sink;
-    this.#clock = clock;
+  constructor(parts: ApplierParts) {
+    this.#parts = parts;
   }
 
   /** Index of the last entry that the operator had skipped; 0 for none. */
   get lastSkipped(): number {
-    return this.#entries.lastSkipped;
+    return this.#parts.entries.lastSkipped;
   }
 
   /** True if nothing can be applied until the data is reloaded or replaced. */
   get isBlocked(): boolean {
-    return this.#entries.isBlocked;
+    return this.#parts.entries.isBlocked;
   }
 
   /** Call after a rollback. Entries up to `index` are replayed without reporting results. */
@@ -62,26 +50,26 @@ export class Applier {
 
   /** Returns false if the time slice ended with entries remaining. */
   run(): boolean {
-    const machine = this.#machine;
-    if (machine.appliedIndex >= this.#core.commitIndex) return true;
-    assert(!this.#core.quarantined, 'nothing is applied to quarantined data');
-    const deadline = this.#clock.monotonic() + SLICE_MS;
-    while (machine.appliedIndex < this.#core.commitIndex && !this.isBlocked) {
+    const { core, machine, clock, sink, entries: applier } = this.#parts;
+    if (machine.appliedIndex >= core.commitIndex) return true;
+    assert(!core.quarantined, 'nothing is applied to quarantined data');
+    const deadline = clock.monotonic() + SLICE_MS;
+    while (machine.appliedIndex < core.commitIndex && !this.isBlocked) {
       if (this.#waitsForSnapshot) return false;
-      const entries = this.#core.entriesFrom(machine.appliedIndex + 1, FETCH_BYTES);
+      const entries = core.entriesFrom(machine.appliedIndex + 1, FETCH_BYTES);
       // Committed, but not durable here yet: the completed write starts the next turn.
       if (entries.length === 0) return true;
       for (const entry of entries) {
-        assert(entry.index <= this.#core.commitIndex, 'only committed entries are applied');
-        this.#entries.apply(entry.body, entry.index > this.#replayEnd ? this.#sink : NO_RESULTS);
+        assert(entry.index <= core.commitIndex, 'only committed entries are applied');
+        applier.apply(entry.body, entry.index > this.#replayEnd ? sink : DISCARD_RESULTS);
         assert(machine.appliedIndex === entry.index, 'an entry and its record have the same index');
         if (entry.kind === 'checkpoint') this.onCheckpoint(entry.index);
-        if (this.#clock.monotonic() > deadline || this.isBlocked || this.#waitsForSnapshot) break;
+        if (clock.monotonic() > deadline || this.isBlocked || this.#waitsForSnapshot) break;
       }
-      this.#core.applied(machine.appliedIndex);
-      if (this.#clock.monotonic() > deadline) break;
+      core.applied(machine.appliedIndex);
+      if (clock.monotonic() > deadline) break;
     }
-    return machine.appliedIndex >= this.#core.commitIndex;
+    return machine.appliedIndex >= core.commitIndex;
   }
 
   /**
@@ -89,7 +77,7 @@ export class Applier {
    * snapshot, they wait in the log until the snapshot has freed memory.
    */
   get #waitsForSnapshot(): boolean {
-    const { keyspace } = this.#machine;
+    const { keyspace } = this.#parts.machine;
     const saved = keyspace.observer?.savedBytes ?? 0;
     return saved > SAVED_BYTES_MIN && keyspace.bytes + saved > CAPACITY_SHARE_MAX * this.capacity;
   }

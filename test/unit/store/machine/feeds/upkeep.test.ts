@@ -2,7 +2,7 @@
 
 import { describe, expect, it } from 'vitest';
 import { FEED_UPKEEP_LEVEL, FEEDS_LEVEL } from '../../../../../src/base/feature-levels.js';
-import { NULL_RESULT_SINK } from '../../../../../src/store/replica/boot/own-data.js';
+import { DISCARD_RESULTS } from '../../../../../src/store/machine/machine.js';
 import type { LoneMachine } from '../../../../harness/lone-machine.js';
 import { eventsOf, machineWith, run, runAll } from './feed-machine.js';
 
@@ -83,7 +83,7 @@ it.each([
   );
   for (const index of [lastIndex + 1, lastIndex + 2]) {
     const position = { index, term: 2, time, seed: 0, outOfMemory: false };
-    machine.apply({ ...position, kind: 'config', runs: [], payload }, NULL_RESULT_SINK);
+    machine.apply({ ...position, kind: 'config', runs: [], payload }, DISCARD_RESULTS);
   }
   expect(eventsOf(lone)).toEqual(events);
 });

@@ -1,11 +1,8 @@
 // The applier holds back entries while a snapshot's old values fill the memory.
 
 import { expect, it } from 'vitest';
-import { systemClock } from '../../../../../src/platform/clock.js';
-import { Applier } from '../../../../../src/store/replica/writes/applier.js';
+import { Applier, type ApplierParts } from '../../../../../src/store/replica/writes/applier.js';
 import { LoneMachine } from '../../../../harness/lone-machine.js';
-
-type ApplierArguments = ConstructorParameters<typeof Applier>;
 
 const MB = 2 ** 20;
 const KEYS = 100;
@@ -21,13 +18,13 @@ it('stops when the old values exceed the capacity, and resumes after the snapsho
       Array.from({ length: 2 * KEYS + 1 - first }, (_, i) => ({ index: first + i })),
     applied: () => {},
   };
-  const applier = new Applier(
-    core as unknown as ApplierArguments[0],
+  const applier = new Applier({
+    core,
     machine,
-    { apply: writeNext } as unknown as ApplierArguments[2],
-    { beforeApply: () => {}, applied: () => {} },
-    Object.assign(Object.create(systemClock), { monotonic: () => 0 }),
-  );
+    entries: { apply: writeNext },
+    sink: { beforeApply: () => {}, applied: () => {} },
+    clock: { monotonic: () => 0 },
+  } as unknown as ApplierParts);
   applier.capacity = KEYS * MB;
   const finishSnapshot = member.beginSnapshot();
   expect([applier.run(), applier.run()]).toEqual([false, false]);
