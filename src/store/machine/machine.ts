@@ -761,10 +761,7 @@ export class Machine {
     const context = this.#writeContext;
     const keeps = this.keepsPops && command.group === 'list' && !inExec;
     context.onPop = keeps ? this.#keepPop : this.#noteOwnPop;
-    const reply =
-      this.slots.map === null
-        ? this.#execute(command, context, args)
-        : this.#runInShard(command, args, inExec);
+    const reply = this.#runWrite(command, args, inExec);
     context.onPop = null;
     return reply;
   }

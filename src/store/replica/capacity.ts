@@ -4,6 +4,7 @@
 
 import type { Disk } from '../../platform/disk.js';
 import type { ProcessInfo } from '../../platform/process.js';
+import type { MemberProfile } from '../peer/handshake.js';
 import type { Config } from '../settings/load.js';
 import type { GroupContext } from './group-context.js';
 import type { PeerCheck } from './membership/peer-check.js';
@@ -49,10 +50,7 @@ export function estimateDiskCapacity(
 }
 
 /** What a member reports in its greeting; null if it has sent none. */
-type CapacityReport = {
-  readonly capacity?: string | undefined;
-  readonly diskCapacity?: string | undefined;
-} | null;
+type CapacityReport = Pick<MemberProfile, 'capacity' | 'diskCapacity'> | null;
 
 function reportedDiskCapacity(greeting: CapacityReport): number {
   const bytes = Number(greeting?.diskCapacity);

@@ -381,7 +381,7 @@ export class Replica {
       return;
     }
     const before = this.#machine.appliedIndex;
-    this.#writes.committed(this.#core.commitIndex);
+    this.#writes.timer.committed(this.#core.commitIndex);
     own.trimMemoryIfAlone();
     if (!applier.run()) this.schedule();
     const applied = this.#machine.appliedIndex;

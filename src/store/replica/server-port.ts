@@ -58,7 +58,9 @@ export class ServerPort implements Group {
       copies: parts.copies,
       subscribers: parts.subscribers,
       administer: (words) => parts.administration.run(words),
-      whenCurrent: (run) => this.#whenCurrent(run),
+      whenCurrent: (run) => {
+        parts.reads.onCurrent = run;
+      },
     };
     this.reports = parts.administration.reports;
     this.capacities = parts.capacities;
@@ -118,12 +120,6 @@ export class ServerPort implements Group {
 
   get leaderId(): string {
     return this.#parts.core.leader;
-  }
-
-  #whenCurrent(run: () => void): void {
-    // A read may have finished while the server was still starting.
-    if (this.#reads.isCurrent) run();
-    else this.#reads.onCurrent = run;
   }
 
   get canReadNow(): boolean {

@@ -1,7 +1,7 @@
 // This shard's view of slot ownership, and the addresses of the other shards. Every change of owner
 // raises the slot's epoch, so stale gossip has no effect.
 
-import { formatSlots, SLOTS, toSlotRanges } from '../../../base/key-slot.js';
+import { formatSlots, SLOTS } from '../../../base/key-slot.js';
 
 /** The address at which clients and other shards reach a member. */
 export interface MemberLocation {
@@ -77,13 +77,6 @@ export class SlotMap {
   /** Formats a shard's slots, such as `0-100,200`. */
   textOf(shard: string): string {
     return formatSlots(this.slotsOf(shard));
-  }
-
-  /** The slot ranges of each shard that owns any, in slot order. */
-  shares(): ReadonlyMap<string, readonly (readonly [number, number])[]> {
-    const names = new Set(this.#owners);
-    names.delete('');
-    return new Map([...names].map((shard) => [shard, toSlotRanges(this.slotsOf(shard))]));
   }
 
   dump(): readonly OwnedRange[] {

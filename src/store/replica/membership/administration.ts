@@ -35,6 +35,7 @@ import { MemberReports, REPORT_REQUEST } from './member-reports.js';
 import {
   joiningRole,
   type Newcomer,
+  notAMember,
   type Plan,
   planAdd,
   planAddAll,
@@ -364,9 +365,7 @@ export class Administration {
   /** Pass `address` if the member has moved. */
   async readmit(id: string, address = this.#parts.members.addressOf(id)): Promise<AdminOutcome> {
     const { membership: now } = this.#parts.core;
-    if (rosterMember(now.roster, id) === null) {
-      return refused(`${id} is not a member; the members are ${allMembers(now).join(', ')}`);
-    }
+    if (rosterMember(now.roster, id) === null) return refused(notAMember(now, id));
     const to = parseAddress(id, address);
     if (to === null) return refused(`${id} ${address}: expected an id and host:port`);
     const answer = await this.#askToJoin(to);

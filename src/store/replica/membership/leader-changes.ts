@@ -170,7 +170,7 @@ export class LeaderChanges {
     const { core, peerCheck } = this.#parts;
     const greeting = peerCheck.lastGreeting(nodeId);
     if (greeting === null) return null;
-    const refusal = levelRefusal({ ...greeting, nodeId }, core.membership.roster.level);
+    const refusal = levelRefusal(greeting, core.membership.roster.level);
     return refusal === null ? greeting : null;
   }
 
@@ -190,7 +190,8 @@ export class LeaderChanges {
       uuid: greeting.uuid,
       key: greeting.key,
       trusted: greeting.trusted,
-      address: parseAddress(id, greeting.address) === null ? knownAddress : greeting.address,
+      address:
+        parseAddress(id, greeting.raftAddress) === null ? knownAddress : greeting.raftAddress,
       admitted: greeting.standing === 'admitted',
       level: greeting.offeredLevel,
       declared: greeting.declared,

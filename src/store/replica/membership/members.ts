@@ -105,7 +105,7 @@ export class Members {
     if (address !== '') return address;
     const member = known.find((each) => each.id === id);
     if (member !== undefined) return formatEndpoint(member);
-    return peerCheck.lastGreeting(id)?.address ?? '';
+    return peerCheck.lastGreeting(id)?.raftAddress ?? '';
   }
 
   endpointOf(id: string): MemberAddress | null {
@@ -295,7 +295,7 @@ export class Members {
     targets.delete(nodeId);
     return [...targets.values()].map((target) => {
       const { id } = target;
-      const heard = parseAddress(id, peerCheck.lastGreeting(id)?.address ?? '');
+      const heard = parseAddress(id, peerCheck.lastGreeting(id)?.raftAddress ?? '');
       const discovered = parseAddress(id, this.#discoveredAddresses.get(id) ?? '');
       const others = [discovered, heard, known.find((member) => member.id === id)];
       const other = others.find((at) => at && (at.host !== target.host || at.port !== target.port));

@@ -324,6 +324,6 @@ function same(membership: Membership, row: RosterMember): PlannedChange {
   return { voters, learners, roster: withMember(roster, row), what: '', member: row.id };
 }
 
-function notAMember(membership: Membership, id: string): string {
+export function notAMember(membership: Membership, id: string): string {
   return `${id} is not a member; the members are ${allMembers(membership).join(', ')}`;
 }

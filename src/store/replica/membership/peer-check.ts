@@ -11,30 +11,14 @@ import type { AuthenticatedPeer, HandshakeRefusal, Hello } from '../../peer/hand
 import { refusalOf } from '../../peer/handshake.js';
 import { allMembers } from '../../raft/membership.js';
 import { NO_ROSTER, rosterMember, vouchersFor } from '../../raft/roster.js';
-import type { Admission, Membership, Roster, RosterMember, Voucher } from '../../raft/types.js';
+import type { Membership, Roster, RosterMember, Voucher } from '../../raft/types.js';
 import { type DeclaredPlacement, declaredPlacement } from './declared-placement.js';
 import { levelRefusal, offeredLevel } from './level-offer.js';
 import type { TimelineGuard } from './timeline-guard.js';
 
 /** Data from a member's last handshake. */
-export interface LastGreeting {
-  readonly uuid: string;
-  /** Fingerprint of the key that the member authenticated with. */
-  readonly key: string;
-  readonly trusted: boolean;
-  readonly clusterId: string;
-  readonly standing: Admission;
-  /** The highest feature level that the member supports. */
-  readonly level: number;
+export interface LastGreeting extends AuthenticatedPeer {
   readonly offeredLevel: number;
-  /** Raft address, `host:port`. */
-  readonly address: string;
-  /** The peer's member list; see MemberIdentity.members. */
-  readonly members: string;
-  /** Bytes of data that fit into the peer's memory. */
-  readonly capacity: string | undefined;
-  /** Bytes of mail bodies that fit on the peer's disk. */
-  readonly diskCapacity?: string | undefined;
   readonly declared: DeclaredPlacement;
   /** When the handshake arrived, in monotonic ms. */
   readonly at: number;
@@ -128,29 +112,18 @@ export class PeerCheck {
       this.#withLevelRefusal(member, byRoster) ?? this.#parts.timelines.compare(member);
     // Do not record a handshake from an unauthenticated peer or a removed data directory.
     if (refusal?.cause === 'key' || refusal?.code === 'removed') return refusal;
-    const { nodeId: id, uuid, key, clusterId, standing, level, members } = member;
-    const { raftAddress: address, capacity, diskCapacity } = member;
-    const before = this.#greetings.get(id)?.address ?? this.unlisted.get(id);
+    const { nodeId: id, raftAddress: address, standing, level } = member;
+    const before = this.#greetings.get(id)?.raftAddress ?? this.unlisted.get(id);
     if (before !== address) this.changes++;
     if (rosterMember(this.storedRoster, id) !== null)
       this.respAddresses.set(id, member.respAddress);
     if (member.trusted) this.unlistedWithData.delete(id);
     if (allMembers(this.#parts.membership()).includes(id)) {
-      const at = this.#parts.now();
       this.#greetings.set(id, {
-        uuid,
-        key,
-        trusted: member.trusted,
-        clusterId,
-        standing,
-        level,
+        ...member,
         offeredLevel: offeredLevel(level, member),
-        address,
-        members,
-        capacity,
-        diskCapacity,
         declared: declaredPlacement(member),
-        at,
+        at: this.#parts.now(),
       });
     } else if (refusal === null) {
       // Evict the oldest peer: a clusterless node accepts anyone, and the leader may connect last.
@@ -207,7 +180,7 @@ export class PeerCheck {
     if (this.#isFellowMember(member, row, committed)) return null;
     if (row !== null && !member.trusted && !this.#holdsMemberKey(member, row)) {
       if (member.hasExpired) return expiredRefusal(id);
-      const seenAt = this.#greetings.get(id)?.address ?? '';
+      const seenAt = this.#greetings.get(id)?.raftAddress ?? '';
       return unknownKeyRefusal(member, row, seenAt === member.raftAddress ? '' : seenAt);
     }
     if (roster.removed.includes(uuid)) {

@@ -6,7 +6,7 @@ import type { Entropy } from '../../../platform/entropy.js';
 import { encodeRecord } from '../../storage/record.js';
 import type { ClusterTime } from '../cluster-time.js';
 
-const EMPTY = Buffer.alloc(0);
+const EMPTY: Uint8Array = Buffer.alloc(0);
 
 export type EntryHead = Omit<LogRecord, 'time' | 'seed' | 'payload'>;
 
@@ -27,7 +27,7 @@ export class EntryMaker {
     const { index, term, kind, outOfMemory, memoryLimits, commitIndex, runs } = head;
     const time = this.#time.forEntry();
     const seed = this.#entropy.seed48();
-    const withoutPayload: LogRecord = {
+    const record = {
       index,
       term,
       kind,
@@ -39,27 +39,13 @@ export class EntryMaker {
       runs,
       payload: EMPTY,
     };
-    const bytes = encodeRecord(withoutPayload, chunks, allocate);
-    let payload = chunks[0] ?? EMPTY;
+    const bytes = encodeRecord(record, chunks, allocate);
+    record.payload = chunks[0] ?? EMPTY;
     if (kind === 'batch') {
       let length = 0;
       for (const chunk of chunks) length += chunk.length;
-      payload = bytes.subarray(bytes.length - length);
+      record.payload = bytes.subarray(bytes.length - length);
     }
-    return {
-      record: {
-        index,
-        term,
-        kind,
-        time,
-        seed,
-        outOfMemory,
-        memoryLimits,
-        commitIndex,
-        runs,
-        payload,
-      },
-      bytes,
-    };
+    return { record, bytes };
   }
 }

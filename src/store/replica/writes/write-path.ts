@@ -305,11 +305,6 @@ export class WritePath {
     this.resend(0);
   }
 
-  /** Entries up to `index` can be applied now. */
-  committed(index: number): void {
-    this.timer.committed(index);
-  }
-
   /** The machine has applied entries up to `index`. */
   applied(index: number): void {
     this.timer.applied(index);

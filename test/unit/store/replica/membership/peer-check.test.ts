@@ -142,7 +142,7 @@ describe('a member of a cluster', () => {
   it('accepts a member at any address and records the address', () => {
     const check = peerCheckFor(MEMBERS, 'C');
     expect(check.checkHello(hello('b', 'b-1'))).toBeNull();
-    expect(check.lastGreeting('b')).toMatchObject({ uuid: 'b-1', address: 'b:9', at: 5 });
+    expect(check.lastGreeting('b')).toMatchObject({ uuid: 'b-1', raftAddress: 'b:9', at: 5 });
   });
 
   it('records the hello of a member with a new data directory, for the leader', () => {
