@@ -33,7 +33,7 @@ export const KEYGEN_SUBCOMMAND: Subcommand = {
   args: '<file>',
   help: 'write a new private key for encrypted backups, and print its public key',
   isOffline: true,
-  run: ({ terminal }, [file = '']) => writeKeyFile(file, terminal.error),
+  run: ({ session: { terminal }, args: [file = ''] }) => writeKeyFile(file, terminal.error),
 };
 
 /** Reads an option with public keys. It may be repeated, or list several keys. */

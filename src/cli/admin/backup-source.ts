@@ -14,11 +14,12 @@ import { DeploymentDirectory, STATE_FILE } from '../init/directory.js';
 import { readBackupKeys } from './backup-keys.js';
 import { CliError } from './errors.js';
 import type { CliSession } from './session.js';
+import type { Flags } from './subcommand.js';
 
 /** Like withBackupSource(), with the keys of --identity and of a deployment directory. */
 export async function withReadableBackups<T>(
   session: CliSession,
-  given: Readonly<Record<string, unknown>>,
+  given: Flags,
   use: (place: BackupTarget) => Promise<T>,
   onUnreachable?: (problem: string) => void,
 ): Promise<T> {

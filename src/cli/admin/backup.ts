@@ -20,10 +20,15 @@ import { CliError } from './errors.js';
 import type { CliSession } from './session.js';
 import { atEachShard } from './shards/each-shard.js';
 import { askAboutShards } from './shards/shard-view.js';
-import { type Answer, STATUS, type Subcommand, type SubcommandOption } from './subcommand.js';
+import {
+  type Answer,
+  type CliCall,
+  type Flags,
+  STATUS,
+  type Subcommand,
+  type SubcommandOption,
+} from './subcommand.js';
 import { table } from './table.js';
-
-type Flags = Readonly<Record<string, unknown>>;
 
 const TARGET_HELP = 'directory, s3://bucket/prefix or gs://bucket/prefix';
 const SOURCE_HELP = 'directory, s3:// or gs:// URL, or deployment directory';
@@ -32,7 +37,6 @@ const FROM_FLAG: SubcommandOption = { flags: '--from <place>', help: SOURCE_HELP
 export const BACKUP_SUBCOMMANDS: readonly Subcommand[] = [
   {
     name: 'backup create',
-    args: '',
     help: 'back up each shard from a follower (the default subcommand)',
     options: [
       { flags: '--to <place>', help: TARGET_HELP, isNeeded: true },
@@ -44,34 +48,31 @@ export const BACKUP_SUBCOMMANDS: readonly Subcommand[] = [
       },
     ],
     isDefault: true,
-    run: (session, _, given) => backUpAllShards(session, given),
+    run: backUpAllShards,
   },
   {
     name: 'backup list',
-    args: '',
     help: 'list backups',
     options: [FROM_FLAG],
     isDefault: false,
-    run: (session, _, { from }) =>
+    run: ({ session, given: { from } }) =>
       withBackupSource(session, String(from), (place) => showBackups(place, session)),
   },
   {
     name: 'backup verify',
-    args: '',
     help: 'load backups and check their integrity',
     options: [
       FROM_FLAG,
       IDENTITY_OPTION,
       { flags: '--metadata-only', help: 'check only that no file is missing, which needs no key' },
     ],
-    run: (session, _, given) => verifyBackups(session, given),
+    run: verifyBackups,
   },
   {
     name: 'backup check',
-    args: '',
     help: 'test that this user can write to a location and read its backups',
     options: [{ flags: '--to <place>', help: TARGET_HELP, isNeeded: true }],
-    run: (session, _, { to }) => checkTarget(session, String(to)),
+    run: checkTarget,
   },
   KEYGEN_SUBCOMMAND,
 ];
@@ -84,7 +85,7 @@ export const LOG_SUBCOMMAND: Subcommand = {
     { ...FROM_FLAG, flags: '--from <path>', help: `data directory, or backups: ${SOURCE_HELP}` },
     IDENTITY_OPTION,
   ],
-  async run(session, [key = ''], given) {
+  async run({ session, args: [key = ''], given }) {
     const { explainEmptyLog, findLogDamage, keyLog } = await import('../restore/key-log.js');
     return withReadableBackups(session, given, async (place) => {
       const events = await keyLog(place, key, session.variable);
@@ -107,7 +108,7 @@ export const LOG_SUBCOMMAND: Subcommand = {
 };
 
 /** Fails if slots migrate meanwhile, because their keys may be in neither shard's backup. */
-async function backUpAllShards(session: CliSession, given: Flags): Promise<Answer> {
+async function backUpAllShards({ session, given }: CliCall): Promise<Answer> {
   const owners = async (): Promise<string> => {
     const shards = await askAboutShards(session, 'LIST').catch(() => []);
     return shards.map(({ id, slots }) => `${id} ${slots}`).join();
@@ -163,9 +164,9 @@ async function backUpShard(session: CliSession, given: Flags): Promise<Answer> {
   }
 }
 
-async function checkTarget(session: CliSession, to: string): Promise<Answer> {
+async function checkTarget({ session, given }: CliCall): Promise<Answer> {
   const { probeTarget } = await import('../../store/backup/write-backup.js');
-  const place = await openTarget(to, systemDisk, session.variable);
+  const place = await openTarget(String(given.to), systemDisk, session.variable);
   await probeTarget(place, backupName(Date.now(), randomBytes(3)));
   const { backups, broken } = await listBackups(place);
   const problems = broken.filter(({ isUnreadable }) => isUnreadable).map(({ problem }) => problem);
@@ -227,7 +228,7 @@ async function showBackups(place: BackupTarget, session: CliSession): Promise<An
   return { lines: [...lines, ...damage, ...broken.map(({ problem }) => problem)], data };
 }
 
-async function verifyBackups(session: CliSession, given: Flags): Promise<Answer> {
+async function verifyBackups({ session, given }: CliCall): Promise<Answer> {
   const { verify: verifyAll } = await import('../restore/verify.js');
   const unreachable: string[] = [];
   const isMetadataOnly = given.metadataOnly === true;

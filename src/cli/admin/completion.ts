@@ -15,7 +15,7 @@ export function completionSubcommand(
     name: 'completion',
     args: '<shell>',
     help: 'print a completion script for bash, zsh or fish',
-    run: async (_, [shell]) => {
+    run: async ({ args: [shell] }) => {
       const known = SHELLS.find((name) => name === shell);
       if (known === undefined) throw new CliError(`${shell}: expected ${SHELLS.join(', ')}`);
       const script = { bash: bashScript, zsh: zshScript, fish: fishScript }[known](

@@ -18,7 +18,6 @@ const CONNECT_TIMEOUT_MS = 3_000;
 
 export const DASHBOARD_SUBCOMMAND: Subcommand = {
   name: 'dashboard',
-  args: '',
   help: 'serve the dashboard on a local port, and print a login link',
   options: [
     {
@@ -27,7 +26,8 @@ export const DASHBOARD_SUBCOMMAND: Subcommand = {
       read: wholeNumber,
     },
   ],
-  run: (session, _, { httpPort }) => serveDashboard(session, Number(httpPort ?? DEFAULT_HTTP_PORT)),
+  run: ({ session, given: { httpPort } }) =>
+    serveDashboard(session, Number(httpPort ?? DEFAULT_HTTP_PORT)),
 };
 
 async function serveDashboard(session: CliSession, port: number): Promise<undefined> {

@@ -1,7 +1,6 @@
 // Subcommands that read and write keys.
 
-import type { CliSession } from './session.js';
-import type { Answer, Subcommand } from './subcommand.js';
+import type { Answer, CliCall, Subcommand } from './subcommand.js';
 
 export const DATA_SUBCOMMANDS: readonly Subcommand[] = [
   { name: 'get', args: '<key>', help: 'print the value of a key', run: printValue },
@@ -33,24 +32,21 @@ export const DATA_SUBCOMMANDS: readonly Subcommand[] = [
 
 function keySubcommand(
   name: string,
-  args: string,
+  syntax: string,
   help: string,
   words: (args: readonly string[]) => readonly string[],
 ): Subcommand {
   return {
     name,
-    args,
+    args: syntax,
     help,
-    run: async (session, given) =>
-      formatReply(await session.atKeyOwner((shard) => shard.ask(words(given)))),
+    run: async ({ session, args }) =>
+      formatReply(await session.atKeyOwner((shard) => shard.ask(words(args)))),
   };
 }
 
 /** Prints raw bytes, because a value may be binary or span several lines. */
-async function printValue(
-  session: CliSession,
-  [key = '']: readonly string[],
-): Promise<Answer | undefined> {
+async function printValue({ session, args: [key = ''] }: CliCall): Promise<Answer | undefined> {
   const value = await session.atKeyOwner((shard) => shard.askBytes(['GET', key]));
   if (value === null || session.isJson)
     return formatReply(value === null ? null : value.toString());
@@ -60,10 +56,7 @@ async function printValue(
 }
 
 /** Like printValue(), for the reply to any command. */
-async function printReply(
-  session: CliSession,
-  words: readonly string[],
-): Promise<Answer | undefined> {
+async function printReply({ session, args: words }: CliCall): Promise<Answer | undefined> {
   const answer = formatReply(await session.ask(words));
   if (session.isJson) return answer;
   for (const line of answer.lines) session.terminal.write(Buffer.from(`${line}\n`));

@@ -3,9 +3,7 @@
 import type { RestorePoint } from '../../store/backup/moment.js';
 import { IDENTITY_OPTION } from './backup-keys.js';
 import { RESTORE_POINT_OPTION } from './restore.js';
-import type { SubcommandOption } from './subcommand.js';
-
-type Flags = Readonly<Record<string, unknown>>;
+import type { Flags, SubcommandOption } from './subcommand.js';
 
 export interface ClusterRestoreOptions {
   /** Null for the latest state. */

@@ -3,7 +3,7 @@
 import { basename } from 'node:path';
 import { clusterRestoreOf, DEPLOY_RESTORE_OPTIONS, restoreConflictIn } from './deploy-restore.js';
 import { DIRECTORY_OPTION, directoryOf } from './init.js';
-import { STATUS, type Subcommand } from './subcommand.js';
+import { type Flags, type Subcommand, usageError } from './subcommand.js';
 import { parseDurationMs } from './values.js';
 
 const DEFAULT_TIMEOUT_MS = 600_000;
@@ -48,12 +48,9 @@ export const DEPLOY_SUBCOMMAND: Subcommand = {
     { flags: '--skip-backup', help: 'neither take nor check backups' },
   ],
   isOffline: true,
-  async run(session, nodes, given) {
+  async run({ session, args: nodes, given }) {
     const problem = conflictIn(nodes, given) || restoreConflictIn(given, nodes);
-    if (problem !== '') {
-      session.terminal.error(`helios-cli: ${problem}`);
-      return { lines: [], data: { problem }, status: STATUS.usage };
-    }
+    if (problem !== '') return usageError(session, problem);
     const { deploy } = await import('../deploy/deploy.js');
     return deploy(session, directoryOf(given), {
       goal: GOALS.find((goal) => given[goal] === true) ?? 'deploy',
@@ -76,7 +73,7 @@ export const DEPLOY_SUBCOMMAND: Subcommand = {
   },
 };
 
-function conflictIn(nodes: readonly string[], given: Readonly<Record<string, unknown>>): string {
+function conflictIn(nodes: readonly string[], given: Flags): string {
   const rollouts = given.uninstall || given.adopt ? ['restart', 'restore'] : [];
   const chosen = [...GOALS, ...rollouts].filter((name) => given[name]);
   if (chosen.length > 1) return `--${chosen[0]} cannot be combined with --${chosen[1]}`;

@@ -14,22 +14,19 @@ import { NodeClient } from './node-client.js';
 import type { CliSession } from './session.js';
 import { atEachShard } from './shards/each-shard.js';
 import { summary } from './status.js';
-import { type Answer, STATUS, type Subcommand } from './subcommand.js';
+import { type Answer, type CliCall, STATUS, type Subcommand } from './subcommand.js';
 import { wrapText } from './table.js';
 
 const CONNECT_TIMEOUT_MS = 2_000;
 
-type Flags = Readonly<Record<string, unknown>>;
-
 export const DOCTOR_SUBCOMMAND: Subcommand = {
   name: 'doctor',
-  args: '',
   options: [NAMESPACE],
   help: 'diagnose the cluster and suggest fixes; exits with 1 if there is a problem',
   run: runDoctor,
 };
 
-function runDoctor(session: CliSession, _args: readonly string[], given: Flags): Promise<Answer> {
+function runDoctor({ session, given }: CliCall): Promise<Answer> {
   return atEachShard(session, (there, isFirst) =>
     diagnoseShard(there, isFirst ? mailKeyPrefix(given) : null, isFirst ? session.hosts : []),
   );

@@ -7,13 +7,11 @@ import { stateOf } from '../../diagnostics/member-views.js';
 import { systemClock } from '../../platform/clock.js';
 import { pause } from '../../platform/deadline.js';
 import { ClusterWatch } from './cluster-watch.js';
-import type { CliSession } from './session.js';
-import type { Subcommand } from './subcommand.js';
+import type { CliCall, Subcommand } from './subcommand.js';
 import { wholeNumber } from './values.js';
 
 export const EVENTS_SUBCOMMAND: Subcommand = {
   name: 'events',
-  args: '',
   help: 'print cluster events until Ctrl-C',
   options: [{ flags: '-n, --count <n>', help: 'exit after this many events', read: wholeNumber }],
   run: printEvents,
@@ -28,11 +26,8 @@ interface ClusterEvent {
 
 const POLL_MS = 1_000;
 
-async function printEvents(
-  session: CliSession,
-  _args: readonly string[],
-  { count = Number.POSITIVE_INFINITY }: { count?: number },
-): Promise<undefined> {
+async function printEvents({ session, given }: CliCall): Promise<undefined> {
+  const count = Number(given.count ?? Number.POSITIVE_INFINITY);
   const watch = new ClusterWatch(session);
   let shown = 0;
   try {

@@ -5,19 +5,16 @@ import { CliError } from './errors.js';
 import type { CommandWords } from './node-client.js';
 import type { CliSession } from './session.js';
 import { atEachShard } from './shards/each-shard.js';
-import type { Answer, Subcommand, SubcommandOption } from './subcommand.js';
+import type { Answer, CliCall, Flags, Subcommand, SubcommandOption } from './subcommand.js';
 import { table } from './table.js';
-
-type Flags = Readonly<Record<string, unknown>>;
 
 const DATABASE: SubcommandOption = { flags: '--db <n>', help: 'database (default: 0)' };
 
 export const FEED_SUBCOMMANDS: readonly Subcommand[] = [
   {
     name: 'feeds list',
-    args: '',
     help: 'list the change feeds of all databases and shards',
-    run: (session) => atEachShard(session, listFeeds, { needsAll: true }),
+    run: ({ session }) => atEachShard(session, listFeeds, { needsAll: true }),
   },
   {
     name: 'feeds create',
@@ -64,28 +61,20 @@ function fieldsOf(items: readonly unknown[]): Record<string, unknown> {
   return fields;
 }
 
-async function createFeed(
-  session: CliSession,
-  [stream = '']: readonly string[],
-  flags: Flags,
-): Promise<Answer> {
+async function createFeed({ session, args: [stream = ''], given }: CliCall): Promise<Answer> {
   const options = ['prefix', 'events', 'maxSize', 'values'].flatMap((name) =>
-    flags[name] === undefined ? [] : [name.toUpperCase(), String(flags[name])],
+    given[name] === undefined ? [] : [name.toUpperCase(), String(given[name])],
   );
-  await askOwner(session, flags, ['FEED', 'CREATE', stream, ...options]);
+  await askOwner(session, given, ['FEED', 'CREATE', stream, ...options]);
   return {
     lines: [`Feed ${stream} is ready. Read it with XREAD or XREADGROUP.`],
     data: { stream },
   };
 }
 
-async function deleteFeed(
-  session: CliSession,
-  [stream = '']: readonly string[],
-  flags: Flags,
-): Promise<Answer> {
-  if ((await askOwner(session, flags, ['FEED', 'DELETE', stream])) === 0) {
-    throw new CliError(`database ${flags.db ?? 0} has no feed ${stream}`);
+async function deleteFeed({ session, args: [stream = ''], given }: CliCall): Promise<Answer> {
+  if ((await askOwner(session, given, ['FEED', 'DELETE', stream])) === 0) {
+    throw new CliError(`database ${given.db ?? 0} has no feed ${stream}`);
   }
   return { lines: [`Deleted feed ${stream}.`], data: { stream } };
 }

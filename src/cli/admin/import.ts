@@ -23,7 +23,6 @@ interface ImportFlags {
 
 export const IMPORT_SUBCOMMAND: Subcommand = {
   name: 'import',
-  args: '',
   help: 'migrate a running Redis or Valkey server, or a Redis Cluster',
   options: [
     { flags: '--from <url>', help: 'the server, as redis://user:password@host:port' },
@@ -33,7 +32,7 @@ export const IMPORT_SUBCOMMAND: Subcommand = {
     { flags: '--users', help: 'also copy ACL users and passwords' },
     { flags: '--cancel', help: 'cancel an import and delete what it has copied' },
   ],
-  async run(session, _, given) {
+  async run({ session, given }) {
     const {
       from,
       sentinelMaster,

@@ -8,9 +8,8 @@ import { DeploymentDirectory } from '../init/directory.js';
 import { LOCAL_BACKUPS, PROFILE_FILE, shellWord } from '../init/templates.js';
 import { BACKUP_KEY_FILE, newBackupKey, parseRecipients } from './backup-keys.js';
 import { CliError } from './errors.js';
-import type { Answer, Subcommand, SubcommandOption } from './subcommand.js';
+import type { Answer, Flags, Subcommand, SubcommandOption } from './subcommand.js';
 
-type Flags = Readonly<Record<string, unknown>>;
 /** Stages changes, and returns the lines to print. */
 type Action = (
   directory: DeploymentDirectory,
@@ -97,17 +96,14 @@ export const INIT_SUBCOMMANDS: readonly Subcommand[] = [
   }),
   initSubcommand(update, {
     name: 'init update',
-    args: '',
     help: 'apply your edits of hosts.yaml',
   }),
   initSubcommand(renew, {
     name: 'init renew',
-    args: '',
     help: "replace all keys and certificates except the CA's",
   }),
   initSubcommand(rotatePasswords, {
     name: 'init rotate-passwords',
-    args: '',
     help: 'add new passwords for the administrator and the mail nodes',
     options: [
       { flags: '--finish', help: 'remove the old passwords, after deploying the new ones' },
@@ -120,7 +116,7 @@ function initSubcommand(action: Action, spec: Omit<Subcommand, 'run'>): Subcomma
     ...spec,
     options: [...(spec.options ?? []), DIRECTORY_OPTION],
     isOffline: true,
-    async run(_session, hosts, given): Promise<Answer> {
+    async run({ args: hosts, given }): Promise<Answer> {
       const directory = directoryOf(given);
       const lines = await action(directory, given, hosts);
       if (action !== create) {

@@ -4,16 +4,14 @@ import { actionText } from '../../base/audit-text.js';
 import { pluralize } from '../../base/quantities.js';
 import { JsonText } from '../../client/jobs/json-text.js';
 import { moveJobs } from '../../client/jobs/move.js';
-import { JobQueue } from '../../client/jobs/queue.js';
+import type { JobQueue } from '../../client/jobs/queue.js';
 import type { JobState } from '../../client/jobs/queue-view.js';
 import { systemClock } from '../../platform/clock.js';
 import { CliError } from './errors.js';
-import { JOB_STATES, jobKeyPrefix, PREFIX, requireQueue } from './jobs.js';
-import type { CliSession } from './session.js';
-import type { Answer, Subcommand, SubcommandOption } from './subcommand.js';
+import { JOB_STATES, openJobQueue, requireQueue } from './jobs.js';
+import type { Answer, CliCall, Flags, Subcommand, SubcommandOption } from './subcommand.js';
 import { wordListParser } from './values.js';
 
-type Flags = Readonly<Record<string, unknown>>;
 type JobAction = (ids: readonly string[]) => Promise<readonly boolean[]>;
 
 const STATE_OPTION: SubcommandOption = {
@@ -30,34 +28,31 @@ export const JOB_CHANGE_SUBCOMMANDS: readonly Subcommand[] = [
   {
     name: 'jobs move',
     args: '<queue> <to> [id...]',
-    options: [PREFIX, STATE_OPTION],
+    options: [STATE_OPTION],
     help: 'move jobs to another queue to start over, unless their ids are taken',
     audit: ([queue, to, ...ids], given) => actionText(`move jobs ${queue}`, { to, ...given }, ids),
-    run: async (session, [name = '', to = '', ...ids], given) => {
+    run: async (call) => {
+      const [name, to = '', ...ids] = call.args;
       if (name === to) throw new CliError('the target queue must differ from the source');
-      const from = await requireQueue(session, name, given);
-      const other = new JobQueue(await session.store(), to, { prefix: jobKeyPrefix(given) });
-      return changeJobs(from, ids, given, 'moved', (some) => moveJobs(from, other, some));
+      const from = await requireQueue(call);
+      const other = await openJobQueue(call, to);
+      return changeJobs(from, ids, call.given, 'moved', (some) => moveJobs(from, other, some));
     },
   },
   {
     name: 'jobs drop',
     args: '<queue>',
     help: 'delete a queue with its jobs and settings',
-    options: [PREFIX],
     run: dropQueue,
   },
   {
     name: 'jobs add',
     args: '<queue> <payload>',
-    options: [PREFIX],
     run: addJob,
     help: 'add a job; the payload is JSON',
   },
   {
     name: 'jobs test',
-    args: '',
-    options: [PREFIX],
     run: runTestJob,
     help: 'enqueue, lease and acknowledge a test job',
   },
@@ -73,11 +68,12 @@ function bulkSubcommand(
     name: `jobs ${word}`,
     args: '<queue> [id...]',
     help,
-    options: [PREFIX, STATE_OPTION],
+    options: [STATE_OPTION],
     audit: ([queue, ...ids], given) => actionText(`${word} jobs ${queue}`, given, ids),
-    run: async (session, [name = '', ...ids], given) => {
-      const queue = await requireQueue(session, name, given);
-      return changeJobs(queue, ids, given, done, (some) => queue.admin[action](some));
+    run: async (call) => {
+      const ids = call.args.slice(1);
+      const queue = await requireQueue(call);
+      return changeJobs(queue, ids, call.given, done, (some) => queue.admin[action](some));
     },
   };
 }
@@ -104,21 +100,14 @@ async function changeJobs(
   throw new CliError(`${why}\n${text}`);
 }
 
-async function dropQueue(
-  session: CliSession,
-  [name = '']: readonly string[],
-  given: Flags,
-): Promise<Answer> {
-  await (await requireQueue(session, name, given)).delete();
-  return { lines: [`${name} was deleted.`], data: 'OK' };
+async function dropQueue(call: CliCall): Promise<Answer> {
+  await (await requireQueue(call)).delete();
+  return { lines: [`${call.args[0]} was deleted.`], data: 'OK' };
 }
 
-async function addJob(
-  session: CliSession,
-  [name = '', payload = '']: readonly string[],
-  given: Flags,
-): Promise<Answer> {
-  const queue = new JobQueue(await session.store(), name, { prefix: jobKeyPrefix(given) });
+async function addJob(call: CliCall): Promise<Answer> {
+  const [name = '', payload = ''] = call.args;
+  const queue = await openJobQueue(call, name);
   const id = await queue.enqueue({ payload: new JsonText(payload) });
   return { lines: [`Job ${id} was added.`], data: { id } };
 }
@@ -126,12 +115,8 @@ async function addJob(
 /** The temporary queue of `jobs test`. */
 const TEST_QUEUE = 'cli-test';
 
-async function runTestJob(
-  session: CliSession,
-  _args: readonly string[],
-  given: Flags,
-): Promise<Answer> {
-  const queue = new JobQueue(await session.store(), TEST_QUEUE, { prefix: jobKeyPrefix(given) });
+async function runTestJob(call: CliCall): Promise<Answer> {
+  const queue = await openJobQueue(call, TEST_QUEUE);
   const started = systemClock.monotonic();
   await queue.enqueue({ payload: { sent: new Date().toISOString() } });
   const jobs = await queue.lease({ max: 1, leaseMs: 30_000 });

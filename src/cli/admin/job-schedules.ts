@@ -1,24 +1,19 @@
 // Subcommands for job schedules and job results.
 
-import { JobQueue } from '../../client/jobs/queue.js';
 import { NoResultError } from '../../client/jobs/results.js';
 import { nextRunAt, serverSidePlan } from '../../client/jobs/schedule.js';
 import { isoTime } from '../../platform/iso-time.js';
 import { CliError } from './errors.js';
-import { jobKeyPrefix, PREFIX, requireQueue } from './jobs.js';
-import type { CliSession } from './session.js';
-import type { Answer, Subcommand } from './subcommand.js';
+import { openJobQueue, requireQueue } from './jobs.js';
+import type { Answer, CliCall, Subcommand } from './subcommand.js';
 import { table } from './table.js';
 import { parseDurationMs, wholeNumber } from './values.js';
-
-type Flags = Readonly<Record<string, unknown>>;
 
 export const JOB_SCHEDULE_SUBCOMMANDS: readonly Subcommand[] = [
   {
     name: 'jobs schedules',
     args: '<queue>',
     help: 'list cron and interval jobs with their next run',
-    options: [PREFIX],
     run: listSchedules,
   },
   {
@@ -28,7 +23,6 @@ export const JOB_SCHEDULE_SUBCOMMANDS: readonly Subcommand[] = [
     run: addSchedule,
     help: 'schedule a cron or interval job; the payload is JSON',
     options: [
-      PREFIX,
       { flags: '--cron <times>', help: 'minute hour day month weekday, such as "0 3 * * *"' },
       {
         flags: '--time-zone <name>',
@@ -51,7 +45,6 @@ export const JOB_SCHEDULE_SUBCOMMANDS: readonly Subcommand[] = [
     name: 'jobs unschedule',
     args: '<queue> <name>',
     help: 'delete a schedule',
-    options: [PREFIX],
     audit: ([queue, name]) => `delete schedule ${queue} ${name}`,
     run: deleteSchedule,
   },
@@ -61,7 +54,6 @@ export const JOB_SCHEDULE_SUBCOMMANDS: readonly Subcommand[] = [
     run: showResult,
     help: 'print the stored result of a job, or its progress',
     options: [
-      PREFIX,
       {
         flags: '--wait <time>',
         help: 'how long to wait for the result, such as 30s',
@@ -71,16 +63,12 @@ export const JOB_SCHEDULE_SUBCOMMANDS: readonly Subcommand[] = [
   },
 ];
 
-async function listSchedules(
-  session: CliSession,
-  [name = '']: readonly string[],
-  given: Flags,
-): Promise<Answer> {
-  const queue = await requireQueue(session, name, given);
+async function listSchedules(call: CliCall): Promise<Answer> {
+  const queue = await requireQueue(call);
   const all = await queue.slots.all();
   const now = await queue.admin.now();
   const found = all.map((each) => ({ ...each, next: nextRunAt(each, now) }));
-  if (found.length === 0) return { lines: [`${name} has no schedules.`], data: [] };
+  if (found.length === 0) return { lines: [`${queue.name} has no schedules.`], data: [] };
   const timeText = (ms: number | null): string => (ms === null ? 'never' : isoTime(ms));
   const rows = found.map(({ name: schedule, plan, last, lastRun, next }) => {
     const { cron, timeZone = 'UTC', everyMs, job } = plan;
@@ -90,20 +78,15 @@ async function listSchedules(
   return { lines: table(['NAME', 'TIMES', 'LAST', 'NEXT', 'ADDED BY'], rows), data: found };
 }
 
-async function addSchedule(
-  session: CliSession,
-  [queue = '', name = '', payloadText = '']: readonly string[],
-  given: Flags,
-): Promise<Answer> {
-  const { cron, timeZone, every, attempts = 20 } = given as Readonly<Record<string, string>>;
+async function addSchedule(call: CliCall): Promise<Answer> {
+  const [queue = '', name = '', payloadText = ''] = call.args;
+  const { cron, timeZone, every, attempts = 20 } = call.given as Readonly<Record<string, string>>;
   const usual = { headers: {}, priority: 5, group: '', keepResult: false };
   const job = { payloadText, ...usual, attempts: Number(attempts) };
   const everyMs = every === undefined ? undefined : Number(every);
-  const overlap = given.skipOverlap === true ? 'skip' : undefined;
+  const overlap = call.given.skipOverlap === true ? 'skip' : undefined;
   const plan = serverSidePlan(name, { cron, timeZone, everyMs, overlap }, job);
-  const { slots, admin } = new JobQueue(await session.store(), queue, {
-    prefix: jobKeyPrefix(given),
-  });
+  const { slots, admin } = await openJobQueue(call, queue);
   await slots.keep(name, plan);
   const next = nextRunAt({ name, plan, last: null }, await admin.now());
   const when = next === null ? 'never' : isoTime(next);
@@ -113,26 +96,21 @@ async function addSchedule(
   };
 }
 
-async function deleteSchedule(
-  session: CliSession,
-  [queue = '', name = '']: readonly string[],
-  given: Flags,
-): Promise<Answer> {
-  const { slots } = await requireQueue(session, queue, given);
+async function deleteSchedule(call: CliCall): Promise<Answer> {
+  const [queue, name = ''] = call.args;
+  const { slots } = await requireQueue(call);
   if (await slots.forget(name)) return { lines: [`Schedule ${name} was deleted.`], data: 'OK' };
   throw new CliError(`${queue} has no schedule named ${name}`);
 }
 
-async function showResult(
-  session: CliSession,
-  [name = '', id = '']: readonly string[],
-  given: Flags,
-): Promise<Answer> {
-  const queue = await requireQueue(session, name, given);
+async function showResult(call: CliCall): Promise<Answer> {
+  const [, id = ''] = call.args;
+  const waitMs = Number(call.given.wait ?? 0);
+  const queue = await requireQueue(call);
   let progress: unknown;
   const onProgress = (value: unknown): void => void (progress = value);
   try {
-    const found = (await queue.result(id, { waitMs: Number(given.wait ?? 0), onProgress })) ?? null;
+    const found = (await queue.result(id, { waitMs, onProgress })) ?? null;
     return { lines: [JSON.stringify(found)], data: { done: true, result: found } };
   } catch (error) {
     if (!(error instanceof NoResultError)) throw error;

@@ -5,16 +5,13 @@ import { countText, formatDuration, pluralize } from '../../base/quantities.js';
 import { JsonText } from '../../client/jobs/json-text.js';
 import { JobQueue } from '../../client/jobs/queue.js';
 import { displayName, statsOrProblem } from '../../client/jobs/queue-names.js';
-import type { JobInfo, JobState, QueueStats } from '../../client/jobs/queue-view.js';
+import type { JobInfo, JobState } from '../../client/jobs/queue-view.js';
 import { CliError } from './errors.js';
-import type { CliSession } from './session.js';
-import type { Answer, Subcommand, SubcommandOption } from './subcommand.js';
+import type { Answer, CliCall, Flags, Subcommand, SubcommandOption } from './subcommand.js';
 import { table } from './table.js';
 import { wholeNumber, wordListParser } from './values.js';
 
-type Flags = Readonly<Record<string, unknown>>;
-
-export const PREFIX: SubcommandOption = {
+const PREFIX: SubcommandOption = {
   flags: '--prefix <text>',
   help: 'key prefix of the queues (default: helios:jobs:)',
 };
@@ -25,16 +22,13 @@ const NAMES_SHOWN_MAX = 10;
 export const JOB_SUBCOMMANDS: readonly Subcommand[] = [
   {
     name: 'jobs list',
-    args: '',
     help: 'list all queues, largest dead-letter queue first',
-    options: [PREFIX],
     run: listQueues,
   },
   {
     name: 'jobs stats',
     args: '<queue>',
     help: 'print the job counts and workers of a queue',
-    options: [PREFIX],
     run: showStats,
   },
   {
@@ -42,7 +36,6 @@ export const JOB_SUBCOMMANDS: readonly Subcommand[] = [
     args: '<queue> [id]',
     help: 'show a job, or the first jobs of a queue',
     options: [
-      PREFIX,
       {
         flags: '--state <state>',
         help: `one of ${JOB_STATES.join(', ')}`,
@@ -60,14 +53,13 @@ export const JOB_SUBCOMMANDS: readonly Subcommand[] = [
     name: 'jobs dead',
     args: '<queue>',
     help: 'list the dead-letter queue',
-    options: [PREFIX, { flags: '--limit <n>', help: 'maximum number of jobs', read: wholeNumber }],
-    run: (session, args, given) => showJobs(session, args, { ...given, state: ['dead'] }),
+    options: [{ flags: '--limit <n>', help: 'maximum number of jobs', read: wholeNumber }],
+    run: (call) => showJobs({ ...call, given: { ...call.given, state: ['dead'] } }),
   },
   {
     name: 'jobs replay',
     args: '<queue> [id...]',
     help: 'retry jobs in the dead-letter queue (default: all)',
-    options: [PREFIX],
     audit: ([queue, ...ids], given) => actionText(`replay jobs ${queue}`, given, ids),
     run: replayDeadJobs,
   },
@@ -75,7 +67,6 @@ export const JOB_SUBCOMMANDS: readonly Subcommand[] = [
     name: 'jobs purge',
     args: '<queue> [id...]',
     help: 'delete jobs from the dead-letter queue (default: all)',
-    options: [PREFIX],
     audit: ([queue, ...ids], given) => actionText(`purge jobs ${queue}`, given, ids),
     run: purgeDeadJobs,
   },
@@ -83,37 +74,40 @@ export const JOB_SUBCOMMANDS: readonly Subcommand[] = [
     name: 'jobs pause',
     args: '<queue>',
     help: 'stop handing out jobs to workers',
-    options: [PREFIX],
     run: pauseOrResumeHandler('pause'),
   },
   {
     name: 'jobs resume',
     args: '<queue>',
     help: 'resume a paused queue',
-    options: [PREFIX],
     run: pauseOrResumeHandler('resume'),
   },
 ];
+
+/** Every `jobs` subcommand has this option. */
+export function withPrefixOption(subcommand: Subcommand): Subcommand {
+  return { ...subcommand, options: [PREFIX, ...(subcommand.options ?? [])] };
+}
 
 export function jobKeyPrefix({ prefix = 'helios:jobs:' }: Flags): string {
   return String(prefix);
 }
 
-async function queueNames(session: CliSession, given: Flags): Promise<string[]> {
+export async function openJobQueue({ session, given }: CliCall, name: string): Promise<JobQueue> {
+  return new JobQueue(await session.store(), name, { prefix: jobKeyPrefix(given) });
+}
+
+async function queueNames({ session, given }: CliCall): Promise<string[]> {
   const store = await session.store();
   const members = await store.command('smembers', `${jobKeyPrefix(given)}queues`);
   return [...(members as Iterable<string>)].sort();
 }
 
-/** Throws for an unknown queue, whose name is probably misspelled. */
-export async function requireQueue(
-  session: CliSession,
-  name: string,
-  given: Flags,
-): Promise<JobQueue> {
-  const known = await queueNames(session, given);
-  if (known.includes(name))
-    return new JobQueue(await session.store(), name, { prefix: jobKeyPrefix(given) });
+/** Opens the queue of the first argument. Throws for an unknown name, which is probably a typo. */
+export async function requireQueue(call: CliCall): Promise<JobQueue> {
+  const [name = ''] = call.args;
+  const known = await queueNames(call);
+  if (known.includes(name)) return openJobQueue(call, name);
   const more =
     known.length > NAMES_SHOWN_MAX ? ` and ${countText(known.length - NAMES_SHOWN_MAX)} more` : '';
   const named = known.slice(0, NAMES_SHOWN_MAX).map(displayName).join(', ') + more;
@@ -121,16 +115,10 @@ export async function requireQueue(
   throw new CliError(`there is no queue ${name}; ${there}`);
 }
 
-async function listQueues(
-  session: CliSession,
-  _args: readonly string[],
-  given: Flags,
-): Promise<Answer> {
-  const store = await session.store();
+async function listQueues(call: CliCall): Promise<Answer> {
   const found = await Promise.all(
-    (await queueNames(session, given)).map(async (queue) => {
-      const read = async (): Promise<QueueStats> =>
-        new JobQueue(store, queue, { prefix: jobKeyPrefix(given) }).admin.stats();
+    (await queueNames(call)).map(async (queue) => {
+      const read = async () => (await openJobQueue(call, queue)).admin.stats();
       return { queue: displayName(queue), ...(await statsOrProblem(read)) };
     }),
   );
@@ -145,12 +133,8 @@ async function listQueues(
   return { lines: table(heading, rows), data: found };
 }
 
-async function showStats(
-  session: CliSession,
-  [name = '']: readonly string[],
-  given: Flags,
-): Promise<Answer> {
-  const { admin } = await requireQueue(session, name, given);
+async function showStats(call: CliCall): Promise<Answer> {
+  const { admin } = await requireQueue(call);
   const { totals, ...now } = await admin.stats();
   const [oldest, workers] = await Promise.all([admin.oldest(), admin.workers()]);
   const limits = { queue: await admin.limits('queue'), groups: await admin.limits('groups') };
@@ -175,12 +159,9 @@ function prefixed(start: string, values: Readonly<Record<string, number>>): Reco
   return Object.fromEntries(Object.entries(values).map(([key, value]) => [start + key, value]));
 }
 
-async function showJobs(
-  session: CliSession,
-  [name = '', id]: readonly string[],
-  given: Flags,
-): Promise<Answer> {
-  const { admin } = await requireQueue(session, name, given);
+async function showJobs(call: CliCall): Promise<Answer> {
+  const [name, id] = call.args;
+  const { admin } = await requireQueue(call);
   if (id !== undefined) {
     const job = await admin.get(id);
     if (job === null) throw new CliError(`${name} has no job ${id}; it may be done`);
@@ -188,8 +169,8 @@ async function showJobs(
     const lines = JSON.stringify(more, null, 2).replace(/\n}$/, ',').split('\n');
     return { lines: [...lines, `  "payload": ${payloadText}`, '}'], data: withRawPayload(job) };
   }
-  const places = (given.state as readonly JobState[] | undefined) ?? JOB_STATES;
-  const limit = Number(given.limit ?? DEFAULT_LIMIT);
+  const places = (call.given.state as readonly JobState[] | undefined) ?? JOB_STATES;
+  const limit = Number(call.given.limit ?? DEFAULT_LIMIT);
   const jobs: JobInfo[] = [];
   for (const place of places) {
     const left = Math.min(limit - jobs.length, 1_000);
@@ -218,12 +199,9 @@ function jobTable(jobs: readonly JobInfo[]): string[] {
   return table(['JOB', 'STATE', ' TRIES', ' AGE', 'LAST ERROR'], rows);
 }
 
-async function replayDeadJobs(
-  session: CliSession,
-  [name = '', ...ids]: readonly string[],
-  given: Flags,
-): Promise<Answer> {
-  const { admin } = await requireQueue(session, name, given);
+async function replayDeadJobs(call: CliCall): Promise<Answer> {
+  const ids = call.args.slice(1);
+  const { admin } = await requireQueue(call);
   const count =
     ids.length === 0 ? await admin.retryDead() : requireAllChanged(await admin.retry(ids), ids);
   return {
@@ -232,12 +210,9 @@ async function replayDeadJobs(
   };
 }
 
-async function purgeDeadJobs(
-  session: CliSession,
-  [name = '', ...ids]: readonly string[],
-  given: Flags,
-): Promise<Answer> {
-  const { admin } = await requireQueue(session, name, given);
+async function purgeDeadJobs(call: CliCall): Promise<Answer> {
+  const ids = call.args.slice(1);
+  const { admin } = await requireQueue(call);
   const count =
     ids.length === 0 ? await admin.purgeDead() : requireAllChanged(await admin.purge(ids), ids);
   return { lines: [`${pluralize(count, 'dead job')} deleted.`], data: { purged: count } };
@@ -253,8 +228,8 @@ function requireAllChanged(done: readonly boolean[], ids: readonly string[]): nu
 }
 
 function pauseOrResumeHandler(what: 'pause' | 'resume'): Subcommand['run'] {
-  return async (session, [name = ''], given) => {
-    const { admin } = await requireQueue(session, name, given);
+  return async (call) => {
+    const { admin } = await requireQueue(call);
     await admin[what]();
     return { lines: ['OK'], data: 'OK' };
   };

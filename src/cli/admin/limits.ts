@@ -68,7 +68,7 @@ function queryOf([name = '', key = '']: readonly string[], given: Partial<UsageQ
 function withUsages(
   run: (usages: LimitUsages, query: UsageQuery) => Promise<Answer>,
 ): Subcommand['run'] {
-  return async (session, args, given) => {
+  return async ({ session, args, given }) => {
     const connection = await session.storeConnection();
     const usages = new LimitUsages(await session.store(), () => connection.isCluster);
     return run(usages, queryOf(args, given)).catch((error: unknown) => {

@@ -20,7 +20,7 @@ export const BUDGET_SUBCOMMAND: Subcommand = {
   help: 'fix a daily warm-up budget; "auto" lets it adjust again',
   options: [NAMESPACE],
   audit: (args) => `set warm-up budget ${args.join(' ')}`,
-  async run(session, [address = '', provider = '', recipients = ''], given) {
+  async run({ session, args: [address = '', provider = '', recipients = ''], given }) {
     if (!/^(?:auto|\d{1,9})$/.test(recipients))
       throw new CliError(`the budget is "${recipients}"; expected a number of recipients or auto`);
     const limit = recipients === 'auto' ? undefined : Number(recipients);

@@ -42,7 +42,6 @@ const ADDRESS_HINT =
 
 export const HISTORY_SUBCOMMAND: Subcommand = {
   name: 'queue history',
-  args: '',
   help: 'search what happened to messages, the newest first',
   options: [
     ...MESSAGE_FILTER_OPTIONS,
@@ -64,7 +63,7 @@ export const HISTORY_SUBCOMMAND: Subcommand = {
     { flags: '--follow', help: 'print new events until Ctrl-C' },
     NAMESPACE,
   ],
-  async run(session, _args, given) {
+  async run({ session, given }) {
     const { outcome: outcomes, limit, follow, ...filters } = given as HistoryFlags;
     const query = { ...filters, outcomes };
     const { history } = new QueueControl(await session.store(), mailKeyPrefix(given), systemClock);

@@ -6,23 +6,17 @@ import { policyPrefix, sumRefusals } from '../../client/coordination/refusals.js
 import type { ClusterNode } from '../../client/coordination/view.js';
 import { RECENT_MINUTES } from '../../client/jobs/lua.js';
 import { mailKeyPrefix, NAMESPACE } from './mail-nodes.js';
-import type { CliSession } from './session.js';
-import type { Answer, Subcommand } from './subcommand.js';
+import type { Answer, CliCall, Subcommand } from './subcommand.js';
 import { table } from './table.js';
 
 export const MAIL_LIMITS_SUBCOMMAND: Subcommand = {
   name: 'smtp limits',
-  args: '',
   options: [NAMESPACE],
   run: showRejections,
   help: 'show rate limit rejections of the last ten minutes, including Postfix',
 };
 
-async function showRejections(
-  session: CliSession,
-  _args: readonly string[],
-  given: Readonly<Record<string, unknown>>,
-): Promise<Answer> {
+async function showRejections({ session, given }: CliCall): Promise<Answer> {
   const store = await session.store();
   const prefix = mailKeyPrefix(given);
   const [{ nodes }, { nodes: postfix }] = await Promise.all([

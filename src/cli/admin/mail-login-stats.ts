@@ -18,7 +18,7 @@ export const LOGIN_STATS_SUBCOMMAND: Subcommand = {
   args: '[name]',
   help: `count the mail of ${PERIOD} by login, or one login's by day`,
   options: [NAMESPACE],
-  async run(session, [name], given) {
+  async run({ session, args: [name], given }) {
     const login = name === undefined ? undefined : parseLoginScope(name);
     if (login instanceof InvalidValue) throw new CliError(login.what);
     const data = await readLoginStats(await session.store(), mailKeyPrefix(given), { login });

@@ -12,11 +12,8 @@ import type { ClusterNode, ClusterView } from '../../client/coordination/view.js
 import { systemClock } from '../../platform/clock.js';
 import { pause } from '../../platform/deadline.js';
 import { CliError } from './errors.js';
-import type { CliSession } from './session.js';
-import type { Answer, Subcommand, SubcommandOption } from './subcommand.js';
+import type { Answer, CliCall, Flags, Subcommand, SubcommandOption } from './subcommand.js';
 import { table } from './table.js';
-
-type Flags = Readonly<Record<string, unknown>>;
 
 export const NAMESPACE: SubcommandOption = {
   flags: '--namespace <text>',
@@ -29,7 +26,6 @@ const POLL_MS = 250;
 export const MAIL_NODE_SUBCOMMANDS: readonly Subcommand[] = [
   {
     name: 'smtp list',
-    args: '',
     help: 'show the SMTP nodes',
     options: [NAMESPACE],
     run: listNodes,
@@ -58,7 +54,7 @@ function stateSubcommand(word: string, state: WantedState, help: string): Subcom
     options: [NAMESPACE],
     audit: ([id], given) =>
       actionText(`maintenance ${state === 'active' ? 'exit' : 'enter'} ${id}`, given),
-    run: async (session, [id = ''], given) => {
+    run: async ({ session, args: [id = ''], given }) => {
       const store = await session.store();
       const prefix = mailKeyPrefix(given);
       if (findNode(await lookAtCluster(store, prefix), id) === undefined) {
@@ -92,11 +88,7 @@ function findNode({ nodes }: ClusterView, wanted: string): ClusterNode | undefin
   return nodes.find(({ id }) => id === wanted);
 }
 
-async function removeNode(
-  session: CliSession,
-  [id = '']: readonly string[],
-  given: Flags,
-): Promise<Answer> {
+async function removeNode({ session, args: [id = ''], given }: CliCall): Promise<Answer> {
   const outcome = await forgetNode(await session.store(), mailKeyPrefix(given), id);
   if (outcome === 'unknown') throw new CliError(`there is no SMTP node ${id}; "smtp" lists them`);
   if (outcome === 'removed') return { lines: [`${id} was removed.`], data: 'OK' };
@@ -112,11 +104,7 @@ function stateText({ state, isRunning, until }: ClusterNode): string {
   return state === 'failed' ? `failed ${ago} ago` : `${state}, stopped`;
 }
 
-async function listNodes(
-  session: CliSession,
-  _args: readonly string[],
-  given: Flags,
-): Promise<Answer> {
+async function listNodes({ session, given }: CliCall): Promise<Answer> {
   const view = await lookAtCluster(await session.store(), mailKeyPrefix(given));
   if (view.nodes.length === 0) return { lines: ['There are no SMTP nodes.'], data: view };
   const rows = view.nodes.map((node) => {

@@ -6,16 +6,12 @@ import { removeOverride, setOverride } from '../../mail/admin/overrides.js';
 import { OverrideStore } from '../../mail/limits/override-store.js';
 import type { Override } from '../../mail/list-types.js';
 import { mailKeyPrefix, NAMESPACE } from './mail-nodes.js';
-import type { CliSession } from './session.js';
-import type { Answer, Subcommand } from './subcommand.js';
+import type { Answer, CliCall, Subcommand } from './subcommand.js';
 import { table } from './table.js';
-
-type Flags = Readonly<Record<string, unknown>>;
 
 export const MAIL_OVERRIDE_SUBCOMMANDS: readonly Subcommand[] = [
   {
     name: 'smtp overrides',
-    args: '',
     help: 'list rate limit overrides',
     options: [NAMESPACE],
     run: listOverrides,
@@ -42,11 +38,7 @@ export const MAIL_OVERRIDE_SUBCOMMANDS: readonly Subcommand[] = [
   },
 ];
 
-async function listOverrides(
-  session: CliSession,
-  _args: readonly string[],
-  given: Flags,
-): Promise<Answer> {
+async function listOverrides({ session, given }: CliCall): Promise<Answer> {
   const overrides = await new OverrideStore(await session.store(), mailKeyPrefix(given)).list();
   const rows = overrides.map(({ limit, target, max, per = '-', burst = '-' }) => [
     limit,
@@ -60,11 +52,11 @@ async function listOverrides(
   return { lines, data: { overrides } };
 }
 
-async function setLimit(
-  session: CliSession,
-  [limit = '', target = '', max = '']: readonly string[],
-  given: Flags,
-): Promise<Answer> {
+async function setLimit({
+  session,
+  args: [limit = '', target = '', max = ''],
+  given,
+}: CliCall): Promise<Answer> {
   const { per, burst } = given as Pick<Override, 'per' | 'burst'>;
   const wanted = { limit, target, max, per, burst };
   const data = await setOverride(await session.store(), mailKeyPrefix(given), wanted);
@@ -72,11 +64,11 @@ async function setLimit(
   return { lines: [line], data };
 }
 
-async function unsetLimit(
-  session: CliSession,
-  [limit = '', who = '']: readonly string[],
-  given: Flags,
-): Promise<Answer> {
+async function unsetLimit({
+  session,
+  args: [limit = '', who = ''],
+  given,
+}: CliCall): Promise<Answer> {
   const { target } = await removeOverride(await session.store(), mailKeyPrefix(given), limit, who);
   return { lines: [`Removed the override of ${limit} for ${target}.`], data: 'OK' };
 }

@@ -8,7 +8,7 @@ import { CliError } from './errors.js';
 import { mailKeyPrefix, NAMESPACE } from './mail-nodes.js';
 import type { CliSession } from './session.js';
 import { atEachShard } from './shards/each-shard.js';
-import type { Answer, Subcommand } from './subcommand.js';
+import type { Answer, CliCall, Subcommand } from './subcommand.js';
 
 export const FORGET_RECIPIENTS_SUBCOMMAND: Subcommand = {
   name: 'smtp forget-recipients',
@@ -21,11 +21,7 @@ export const FORGET_RECIPIENTS_SUBCOMMAND: Subcommand = {
 
 const SCAN_COUNT = 1_000;
 
-async function forgetRecipients(
-  session: CliSession,
-  [who]: readonly string[],
-  given: Readonly<Record<string, unknown>>,
-): Promise<Answer> {
+async function forgetRecipients({ session, args: [who], given }: CliCall): Promise<Answer> {
   const isSelected = who === undefined ? () => true : addressMatcherFor(who);
   const prefix = mailKeys(mailKeyPrefix(given)).recipient('');
   return atEachShard(session, (shard) => clearShardCache(shard, prefix, isSelected), {

@@ -19,9 +19,8 @@ import {
 import { CliError } from './errors.js';
 import { mailKeyPrefix, NAMESPACE } from './mail-nodes.js';
 import { type NodeVisit, visitProblems } from './mail-test-problems.js';
-import type { CliSession } from './session.js';
 import { type SmtpTestTarget, sendProbe } from './smtp-probe.js';
-import { type Answer, STATUS, type Subcommand } from './subcommand.js';
+import { type Answer, type CliCall, STATUS, type Subcommand } from './subcommand.js';
 import { table } from './table.js';
 
 export const MAIL_TEST_SUBCOMMAND: Subcommand = {
@@ -116,11 +115,7 @@ function parseTarget(text: string): SmtpTestTarget {
   return { ...at, hasImplicitTls: at.port === IMPLICIT_TLS_PORT, proxyFrom: [] };
 }
 
-async function runSmtpTest(
-  session: CliSession,
-  addresses: readonly string[],
-  given: Readonly<Record<string, unknown>>,
-): Promise<Answer> {
+async function runSmtpTest({ session, args: addresses, given }: CliCall): Promise<Answer> {
   const balancers = addresses.map(parseTarget);
   const isDirect = given.direct !== false;
   if (!isDirect && balancers.length === 0) throw new CliError('--no-direct needs an address');

@@ -9,7 +9,7 @@ import { CliError } from './errors.js';
 import { RECOVER_SUBCOMMAND } from './recover.js';
 import type { CliSession } from './session.js';
 import { SET_PEERS_SUBCOMMAND } from './set-peers.js';
-import type { Answer, Subcommand } from './subcommand.js';
+import type { Answer, CliCall, Flags, Subcommand } from './subcommand.js';
 
 const WAIT_OPTION = {
   flags: '--wait',
@@ -32,8 +32,8 @@ export const MEMBER_SUBCOMMANDS: readonly Subcommand[] = [
   raftAction('promote', '<id>', 'promote a learner to voter'),
   {
     ...raftAction('demote', '<id>', 'make a member a read replica'),
-    run: async (session, args, options) =>
-      formatReply(await session.ask(['RAFT.DEMOTE', ...args, ...roleOption(options)])),
+    run: async ({ session, args, given }) =>
+      formatReply(await session.ask(['RAFT.DEMOTE', ...args, ...roleOption(given)])),
     options: [SPARE_OPTION],
   },
   {
@@ -55,29 +55,27 @@ export const MEMBER_SUBCOMMANDS: readonly Subcommand[] = [
   raftAction('rotatekey', '<id>', 'give the node at --host and --port a new key'),
   {
     name: 'snapshot',
-    args: '',
     help: 'write a snapshot on the node at --host and --port',
-    run: async (session) => formatReply(await session.ask(['BGSAVE'])),
+    run: async ({ session }) => formatReply(await session.ask(['BGSAVE'])),
   },
   {
     name: 'listpeers',
-    args: '',
     help: 'list the members as the connected node sees them',
     run: listPeers,
   },
 ];
 
-function raftAction(name: string, args: string, help: string): Subcommand {
+function raftAction(name: string, syntax: string, help: string): Subcommand {
   const command = `RAFT.${name.toUpperCase()}`;
   return {
     name,
-    args,
+    args: syntax,
     help,
-    run: async (session, given) => formatReply(await session.ask([command, ...given])),
+    run: async ({ session, args }) => formatReply(await session.ask([command, ...args])),
   };
 }
 
-async function listPeers(session: CliSession): Promise<Answer> {
+async function listPeers({ session }: CliCall): Promise<Answer> {
   const lines = await peerLines(session);
   return { lines, data: lines.map(peerFields) };
 }
@@ -86,14 +84,14 @@ async function peerLines(session: CliSession): Promise<string[]> {
   return ((await session.ask(['RAFT.LISTPEERS'])) as readonly unknown[]).map(String);
 }
 
-async function showOrSetFactor(session: CliSession, args: readonly string[]): Promise<Answer> {
+async function showOrSetFactor({ session, args }: CliCall): Promise<Answer> {
   if (args.length > 0) return formatReply(await session.ask(['RAFT.REPLICATION', ...args]));
   const factor = Number(parseInfo(await session.ask(['RAFT.STATUS'])).raft_replication_factor);
   return { lines: [factor === 0 ? '0 (unset)' : String(factor)], data: factor };
 }
 
 /** The command argument for --replica or --spare, if one is given. */
-function roleOption(options: Readonly<Record<string, unknown>>): string[] {
+function roleOption(options: Flags): string[] {
   const roles = ['replica', 'spare'].filter((role) => options[role] === true);
   if (roles.length > 1) throw new CliError('use either --replica or --spare');
   return roles;
@@ -106,14 +104,10 @@ function isCaughtUpReplica({ stays, state, lag, lag_seconds }: Record<string, st
 
 const POLL_MS = 500;
 
-async function addPeer(
-  session: CliSession,
-  args: readonly string[],
-  options: Readonly<Record<string, unknown>>,
-): Promise<Answer> {
-  const role = roleOption(options);
+async function addPeer({ session, args, given }: CliCall): Promise<Answer> {
+  const role = roleOption(given);
   const answer = formatReply(await session.ask(['RAFT.ADDPEER', ...args, ...role]));
-  if (options.wait !== true) return answer;
+  if (given.wait !== true) return answer;
   for (let before = ''; ; ) {
     const peers = (await peerLines(session)).map(peerFields);
     const peer = peers.find(({ id }) => id === args[0]);

@@ -31,7 +31,7 @@ import { IMPORT_SUBCOMMAND } from './import.js';
 import { INIT_SUBCOMMANDS } from './init.js';
 import { JOB_CHANGE_SUBCOMMANDS } from './job-changes.js';
 import { JOB_SCHEDULE_SUBCOMMANDS } from './job-schedules.js';
-import { JOB_SUBCOMMANDS } from './jobs.js';
+import { JOB_SUBCOMMANDS, withPrefixOption } from './jobs.js';
 import { LIMIT_SUBCOMMANDS } from './limits.js';
 import { MAIL_LIMITS_SUBCOMMAND } from './mail-limits.js';
 import { DOMAIN_SUBCOMMANDS } from './mail-lists/domains.js';
@@ -53,7 +53,7 @@ import { RESTORE_SUBCOMMAND } from './restore.js';
 import { CliSession } from './session.js';
 import { SHARD_SUBCOMMANDS } from './shards/shards.js';
 import { STATUS_SUBCOMMAND } from './status.js';
-import { STATUS, type Subcommand } from './subcommand.js';
+import { type Flags, STATUS, type Subcommand } from './subcommand.js';
 import type { Terminal } from './terminal.js';
 import { TOP_SUBCOMMAND } from './top.js';
 import { USAGE_SUBCOMMANDS } from './usage.js';
@@ -91,7 +91,12 @@ const HELP_SECTIONS: readonly (readonly [heading: string, subcommands: readonly 
       RECOVER_SUBCOMMAND,
     ],
   ],
-  ['Job queues:', [...JOB_SUBCOMMANDS, ...JOB_CHANGE_SUBCOMMANDS, ...JOB_SCHEDULE_SUBCOMMANDS]],
+  [
+    'Job queues:',
+    [JOB_SUBCOMMANDS, JOB_CHANGE_SUBCOMMANDS, JOB_SCHEDULE_SUBCOMMANDS]
+      .flat()
+      .map(withPrefixOption),
+  ],
 ];
 
 interface GlobalFlags {
@@ -180,14 +185,14 @@ export async function runCli(args: readonly string[], terminal: Terminal): Promi
   return status;
 }
 
-type Action = (words: readonly string[], given: Readonly<Record<string, unknown>>) => Promise<void>;
+type Action = (words: readonly string[], given: Flags) => Promise<void>;
 
 function declare(program: Command, subcommand: Subcommand, heading: string, action: Action): void {
   const path = subcommand.name.split(' ');
   const last = path.pop();
   const parent = path.reduce((above, name) => parentCommand(above, name, heading), program);
   const isDefault = subcommand.isDefault ?? last === 'list';
-  const command = parent.command(`${last} ${subcommand.args}`.trim(), { isDefault });
+  const command = parent.command(`${last} ${subcommand.args ?? ''}`.trim(), { isDefault });
   if (parent === program) command.helpGroup(heading);
   command.description(subcommand.help).action(async () => action(command.args, command.opts()));
   for (const { flags, help, read, isNeeded = false, isRepeatable } of subcommand.options ?? []) {
@@ -232,7 +237,7 @@ function parentCommand(above: Command, name: string, heading: string): Command {
 async function execute(
   subcommand: Subcommand,
   words: readonly string[],
-  given: Readonly<Record<string, unknown>>,
+  given: Flags,
   options: GlobalFlags,
   terminal: Terminal,
 ): Promise<number> {
@@ -245,7 +250,7 @@ async function execute(
     session = openSession(flags, terminal, withProfileLogin(at, profile, options));
     session.listsSecretFile = profile?.files.lists_secret_file;
     session.namedCluster = options;
-    const run = subcommand.run.bind(null, session, words, given);
+    const run = subcommand.run.bind(null, { session, args: words, given });
     const action = subcommand.audit?.(words, given);
     const answer = await (action === undefined ? run() : runAudited(session, action, run));
     if (answer === undefined) return STATUS.done;

@@ -24,11 +24,9 @@ import { LOGIN_FILTER, MESSAGE_FILTER_OPTIONS } from './mail-filter.js';
 import { envelopeLines, HISTORY_SUBCOMMAND, summaryLines, timelineLines } from './mail-history.js';
 import { mailKeyPrefix, NAMESPACE } from './mail-nodes.js';
 import type { CliSession } from './session.js';
-import type { Answer, Subcommand, SubcommandOption } from './subcommand.js';
+import type { Answer, CliCall, Flags, Subcommand, SubcommandOption } from './subcommand.js';
 import { table } from './table.js';
 import { parseDurationMs, wholeNumber, wordListParser } from './values.js';
-
-type Flags = Readonly<Record<string, unknown>>;
 
 const FILTER_OPTIONS: readonly SubcommandOption[] = [
   {
@@ -42,6 +40,13 @@ const FILTER_OPTIONS: readonly SubcommandOption[] = [
   NAMESPACE,
 ];
 const ALL_OPTION: SubcommandOption = { flags: '--all', help: 'all messages' };
+const CHANGE_RESULTS: Readonly<Record<MailChange, string>> = {
+  retry: 'to be delivered now',
+  hold: 'on hold',
+  release: 'released',
+  resend: 'resent',
+  delete: 'deleted',
+};
 const DESTINATIONS_SHOWN = 20;
 const DEFAULT_LIMIT = 10_000;
 const LIMIT_OPTION: SubcommandOption = {
@@ -53,21 +58,18 @@ const LIMIT_OPTION: SubcommandOption = {
 export const QUEUE_SUBCOMMANDS: readonly Subcommand[] = [
   {
     name: 'queue list',
-    args: '',
     help: 'list messages, the oldest first',
     options: [...FILTER_OPTIONS, LIMIT_OPTION],
     run: listMessages,
   },
   {
     name: 'queue summary',
-    args: '',
     help: 'count messages by domain and age in minutes',
     options: [...FILTER_OPTIONS, { flags: '--senders', help: 'group by sender domain' }],
     run: showSummary,
   },
   {
     name: 'queue destinations',
-    args: '',
     help: 'show how mail stands with each destination, the worst first',
     options: [
       {
@@ -102,34 +104,34 @@ export const QUEUE_SUBCOMMANDS: readonly Subcommand[] = [
     options: [NAMESPACE],
     run: printRawMessage,
   },
-  bulkSubcommand('retry', 'deliver deferred messages now', 'to be delivered now'),
-  bulkSubcommand('hold', 'put messages on hold', 'on hold'),
-  bulkSubcommand('release', 'deliver messages that are on hold', 'released'),
-  bulkSubcommand('resend', 'send kept mail to its failed recipients again', 'resent'),
-  bulkSubcommand('delete', 'delete messages without sending a bounce', 'deleted'),
+  bulkSubcommand('retry', 'deliver deferred messages now'),
+  bulkSubcommand('hold', 'put messages on hold'),
+  bulkSubcommand('release', 'deliver messages that are on hold'),
+  bulkSubcommand('resend', 'send kept mail to its failed recipients again'),
+  bulkSubcommand('delete', 'delete messages without sending a bounce'),
   {
     name: 'queue flush',
-    args: '',
     help: 'deliver all deferred messages now',
     options: [LOGIN_FILTER, NAMESPACE],
     audit: (_, given) => actionText('retry mail all', given),
-    run: (session, _, given) => changeAll(session, 'retry', 'to be delivered now', given),
+    run: (call) => changeAll(call, 'retry'),
   },
 ];
 
-function bulkSubcommand(what: MailChange, help: string, done: string): Subcommand {
+function bulkSubcommand(what: MailChange, help: string): Subcommand {
   return {
     name: `queue ${what}`,
     args: '[id...]',
     help,
     options: [...FILTER_OPTIONS, ALL_OPTION],
     audit: (ids, given) => changeText(what, given, ids),
-    run: async (session, ids, given) => {
+    run: async (call) => {
+      const { args: ids, given } = call;
       const isChosen = bulkFilterOf(given, given.all === true) !== null;
       if (ids.length > 0 && isChosen)
         throw new CliError('expected queue IDs or filter options, not both');
-      if (ids.length > 0) return changeByIds(session, what, done, ids, given);
-      if (isChosen) return changeAll(session, what, done, given);
+      if (ids.length > 0) return changeByIds(call, what);
+      if (isChosen) return changeAll(call, what);
       throw new CliError(
         'which messages? expected ids, --from, --to, --login, --state, --older or --all',
       );
@@ -141,11 +143,7 @@ async function openQueue(session: CliSession, given: Flags): Promise<QueueContro
   return new QueueControl(await session.store(), mailKeyPrefix(given), systemClock);
 }
 
-async function listMessages(
-  session: CliSession,
-  _args: readonly string[],
-  given: Flags,
-): Promise<Answer> {
+async function listMessages({ session, given }: CliCall): Promise<Answer> {
   const control = await openQueue(session, given);
   const found = await control.list(filterOf(given), Number(given.limit ?? DEFAULT_LIMIT));
   if (found.total === 0 && !session.isJson) {
@@ -212,11 +210,7 @@ function totalLine({ total, messages }: MailList): string {
   return `${pluralize(total, 'message')}${most}: ${counts.filter((text) => text !== '').join(', ')}.`;
 }
 
-async function showSummary(
-  session: CliSession,
-  _args: readonly string[],
-  given: Flags,
-): Promise<Answer> {
+async function showSummary({ session, given }: CliCall): Promise<Answer> {
   const control = await openQueue(session, given);
   const domains = await control.summary(filterOf(given), given.senders === true ? 'from' : 'to');
   const restricted = await control.destinations();
@@ -232,11 +226,7 @@ async function showSummary(
   return { lines: [...table(heading, rows), ...below], data: domains };
 }
 
-async function listDestinations(
-  session: CliSession,
-  _args: readonly string[],
-  given: Flags,
-): Promise<Answer> {
+async function listDestinations({ session, given }: CliCall): Promise<Answer> {
   const control = await openQueue(session, given);
   if (session.isJson && given.figures !== true)
     return { lines: [], data: await control.destinations() };
@@ -244,11 +234,7 @@ async function listDestinations(
   return { lines: overviewLines(found, Date.now()), data: found };
 }
 
-async function showMessage(
-  session: CliSession,
-  [id = '']: readonly string[],
-  given: Flags,
-): Promise<Answer> {
+async function showMessage({ session, args: [id = ''], given }: CliCall): Promise<Answer> {
   const control = await openQueue(session, given);
   const found = await control.show(id);
   if (found === null && given.queued === true) throw notInQueueError(id);
@@ -289,11 +275,7 @@ function detailLines(found: MailDetails, now: number): string[] {
   return table(['', ''], rows).slice(1);
 }
 
-async function printRawMessage(
-  session: CliSession,
-  [id = '']: readonly string[],
-  given: Flags,
-): Promise<undefined> {
+async function printRawMessage({ session, args: [id = ''], given }: CliCall): Promise<undefined> {
   const body = await (await openQueue(session, given)).body(id);
   if (body === null) throw notInQueueError(id);
   for await (const bytes of body) session.terminal.write(bytes);
@@ -304,51 +286,41 @@ function notInQueueError(id: string): CliError {
 }
 
 async function changeByIds(
-  session: CliSession,
+  { session, args: ids, given }: CliCall,
   what: MailChange,
-  done: string,
-  ids: readonly string[],
-  given: Flags,
 ): Promise<Answer> {
   const control = await openQueue(session, given);
   const refused: ResendRefusal[] = [];
   const changed = await control.change(what, ids, (one) => refused.push(one));
   const count = changed.filter(Boolean).length;
   const others = ids.filter((_, at) => changed[at] !== true);
-  if (others.length === 0) return changedCountAnswer(count, done, refused);
+  if (others.length === 0) return changedCountAnswer(count, what, refused);
   const states = await Promise.all(others.map(async (id) => (await control.show(id))?.state));
   const why = others.flatMap((id, at) => {
     if (what !== 'resend') return `${id} is ${states[at] ?? 'not in the queue'}`;
     return refused.some((one) => one.id === id) ? [] : `${id} has no kept copy`;
   });
-  throw new CliError(
-    [...refused.map(describeRefusal), ...why, `${pluralize(count, 'message')} ${done}`].join('\n'),
-  );
+  const lines = [...refused.map(describeRefusal), ...why, changedText(count, what)];
+  throw new CliError(lines.join('\n'));
 }
 
-async function changeAll(
-  session: CliSession,
-  what: MailChange,
-  done: string,
-  given: Flags,
-): Promise<Answer> {
+async function changeAll({ session, given }: CliCall, what: MailChange): Promise<Answer> {
   const control = await openQueue(session, given);
-  const onProgress = (count: number): void =>
-    session.progress(`${pluralize(count, 'message')} ${done}`);
+  const onProgress = (count: number): void => session.progress(changedText(count, what));
   const refused: ResendRefusal[] = [];
   const count = await control.changeAll(what, filterOf(given), onProgress, (one) =>
     refused.push(one),
   );
-  return changedCountAnswer(count, done, refused);
+  return changedCountAnswer(count, what, refused);
 }
 
-function changedCountAnswer(
-  count: number,
-  done: string,
-  refused: readonly ResendRefusal[],
-): Answer {
+function changedCountAnswer(count: number, what: MailChange, refused: ResendRefusal[]): Answer {
   return {
-    lines: [...refused.map(describeRefusal), `${pluralize(count, 'message')} ${done}.`],
+    lines: [...refused.map(describeRefusal), `${changedText(count, what)}.`],
     data: { changed: count, ...(refused.length > 0 && { refused }) },
   };
+}
+
+function changedText(count: number, what: MailChange): string {
+  return `${pluralize(count, 'message')} ${CHANGE_RESULTS[what]}`;
 }

@@ -14,7 +14,7 @@ export const RECOVER_SUBCOMMAND: Subcommand = {
   args: '<id>',
   help: 'make this voter or read replica the only voter after a permanent loss of quorum',
   options: [{ flags: '--force', help: 'recover even if another survivor has newer data' }],
-  run: async (session, args, { force }) => {
+  run: async ({ session, args, given: { force } }) => {
     if (force !== true) await refuseNewerSetAsideLog(session, args[0]!);
     const flags = force === true ? ['FORCE'] : [];
     return formatReply(await session.ask(['RAFT.RECOVER', ...args, ...flags]));

@@ -15,9 +15,13 @@ import { IDENTITY_OPTION } from './backup-keys.js';
 import { withReadableBackups } from './backup-source.js';
 import { mailKeyPrefix, NAMESPACE } from './mail-nodes.js';
 import type { CliSession } from './session.js';
-import { type Answer, STATUS, type Subcommand, type SubcommandOption } from './subcommand.js';
-
-type Flags = Readonly<Record<string, unknown>>;
+import {
+  type Answer,
+  type Flags,
+  type Subcommand,
+  type SubcommandOption,
+  usageError,
+} from './subcommand.js';
 
 export const RESTORE_POINT_OPTION: SubcommandOption = {
   flags: '--at <time>',
@@ -31,7 +35,6 @@ export const RESTORE_POINT_OPTION: SubcommandOption = {
 
 export const RESTORE_SUBCOMMAND: Subcommand = {
   name: 'restore',
-  args: '',
   help: 'restore keys into the running cluster (--match), or everything into a new one (--data-dir)',
   options: [
     {
@@ -71,12 +74,9 @@ export const RESTORE_SUBCOMMAND: Subcommand = {
       read: optionParser(list(entryMark())),
     },
   ],
-  async run(session, _, given) {
+  async run({ session, given }) {
     const problem = usageProblem(given);
-    if (problem !== null) {
-      session.terminal.error(`helios-cli: ${problem}`);
-      return { lines: [], data: { problem }, status: STATUS.usage };
-    }
+    if (problem !== null) return usageError(session, problem);
     const restore = 'match' in given ? restoreIntoCluster : restoreDirectory;
     const onUnreachable = (why: string): void => {
       if (given.acceptOlder !== true) throw olderBackupError(why);

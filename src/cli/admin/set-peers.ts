@@ -32,7 +32,11 @@ export const SET_PEERS_SUBCOMMAND: Subcommand = {
     { flags: '--timeout <time>', help: 'how long to retry (default: 5m)', read: parseDurationMs },
     { flags: '--if-resolves <hosts>', help: 'do nothing unless DNS knows one of these hosts' },
   ],
-  async run(session, [list = ''], { add, remove, timeout = DEFAULT_TIMEOUT_MS, ifResolves }) {
+  async run({
+    session,
+    args: [list = ''],
+    given: { add, remove, timeout = DEFAULT_TIMEOUT_MS, ifResolves },
+  }) {
     const goal = { peers: parsePeers(list), mayAdd: add !== false, mayRemove: remove !== false };
     if (!goal.mayAdd && !goal.mayRemove) throw new CliError('use either --no-add or --no-remove');
     if (typeof ifResolves === 'string' && !(await mayResolve(splitList(ifResolves)))) {

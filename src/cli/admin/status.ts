@@ -21,12 +21,11 @@ import { ClusterWatch } from './cluster-watch.js';
 import { mailKeyPrefix, NAMESPACE } from './mail-nodes.js';
 import type { CliSession } from './session.js';
 import { atEachShard } from './shards/each-shard.js';
-import type { Answer, Subcommand } from './subcommand.js';
+import type { Answer, CliCall, Subcommand } from './subcommand.js';
 import { table } from './table.js';
 
 export const STATUS_SUBCOMMAND: Subcommand = {
   name: 'status',
-  args: '',
   options: [NAMESPACE],
   help: 'show the state and health of all members',
   run: runStatus,
@@ -45,11 +44,7 @@ const HEADING = [
   ' LAG TIME',
 ] as const;
 
-function runStatus(
-  session: CliSession,
-  _args: readonly string[],
-  given: Readonly<Record<string, unknown>>,
-): Promise<Answer> {
+function runStatus({ session, given }: CliCall): Promise<Answer> {
   return atEachShard(session, (there, isFirst) =>
     showShard(there, isFirst ? mailKeyPrefix(given) : null),
   );

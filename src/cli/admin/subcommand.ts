@@ -2,6 +2,16 @@
 
 import type { CliSession } from './session.js';
 
+/** The values of the options, by their names in camel case. */
+export type Flags = Readonly<Record<string, unknown>>;
+
+/** What a handler receives. */
+export interface CliCall {
+  readonly session: CliSession;
+  readonly args: readonly string[];
+  readonly given: Flags;
+}
+
 /** What a subcommand prints: lines for people, or `data` with --json. */
 export interface Answer {
   readonly lines: readonly string[];
@@ -25,21 +35,23 @@ export interface Subcommand {
   /** Several words for a nested subcommand, such as `queue list`. */
   readonly name: string;
   /** Commander syntax, such as `<id> [addr]`. */
-  readonly args: string;
+  readonly args?: string;
   readonly help: string;
   readonly options?: readonly SubcommandOption[];
   /** Runs when only the parent command is given. Defaults to true for `list`. */
   readonly isDefault?: boolean;
   /** Describes the action for the audit log. Not needed if the node audits the commands itself. */
-  readonly audit?: (args: readonly string[], options: Readonly<Record<string, unknown>>) => string;
+  readonly audit?: (args: readonly string[], given: Flags) => string;
   /** Uses no cluster, so the profile is not read. */
   readonly isOffline?: boolean;
   /** Resolves with undefined if the handler printed its own output. */
-  readonly run: (
-    session: CliSession,
-    args: readonly string[],
-    options: Readonly<Record<string, unknown>>,
-  ) => Promise<Answer | undefined>;
+  readonly run: (call: CliCall) => Promise<Answer | undefined>;
 }
 
 export const STATUS = { done: 0, failed: 1, usage: 2, unknown: 3, rolledBack: 4 } as const;
+
+/** Reports options that do not fit together. */
+export function usageError({ terminal }: CliSession, problem: string): Answer {
+  terminal.error(`helios-cli: ${problem}`);
+  return { lines: [], data: { problem }, status: STATUS.usage };
+}

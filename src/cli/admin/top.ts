@@ -12,15 +12,13 @@ import { stateOf } from '../../diagnostics/member-views.js';
 import { systemClock } from '../../platform/clock.js';
 import { pause } from '../../platform/deadline.js';
 import { ClusterWatch } from './cluster-watch.js';
-import type { CliSession } from './session.js';
 import { summary } from './status.js';
-import type { Subcommand } from './subcommand.js';
+import type { CliCall, Subcommand } from './subcommand.js';
 import { table } from './table.js';
 import { wholeNumber } from './values.js';
 
 export const TOP_SUBCOMMAND: Subcommand = {
   name: 'top',
-  args: '',
   help: 'show the load of all members, and their commands, until Ctrl-C',
   options: [
     { flags: '-n, --count <n>', help: 'exit after this many refreshes', read: wholeNumber },
@@ -31,11 +29,8 @@ export const TOP_SUBCOMMAND: Subcommand = {
 
 const COMMANDS_SHOWN = 10;
 
-async function runTop(
-  session: CliSession,
-  _args: readonly string[],
-  { count = Number.POSITIVE_INFINITY, every = 1 }: { count?: number; every?: number },
-): Promise<undefined> {
+async function runTop({ session, given }: CliCall): Promise<undefined> {
+  const { count = Number.POSITIVE_INFINITY, every = 1 } = given as Record<string, number>;
   const watch = new ClusterWatch(session, ['everything']);
   try {
     let before = await watch.look();

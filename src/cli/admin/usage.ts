@@ -29,7 +29,7 @@ export const USAGE_SUBCOMMANDS: readonly Subcommand[] = [
         read: wholeNumber,
       },
     ],
-    run(session, [prefix = ''], { db, samples }) {
+    run({ session, args: [prefix = ''], given: { db, samples } }) {
       const words = ['MEMORY', 'PREFIX', prefix];
       if (db !== undefined) words.push('DB', String(db));
       if (samples !== undefined) words.push('SAMPLES', String(samples));
@@ -38,7 +38,6 @@ export const USAGE_SUBCOMMANDS: readonly Subcommand[] = [
   },
   {
     name: 'cpu',
-    args: '',
     help: 'sample CPU time by user and script, and find hot keys',
     options: [
       {
@@ -47,14 +46,13 @@ export const USAGE_SUBCOMMANDS: readonly Subcommand[] = [
         read: parseDurationMs,
       },
     ],
-    run: (session, _args, { duration = 3000 }) =>
+    run: ({ session, given: { duration = 3000 } }) =>
       showReport(session, ['CPU', Math.ceil(Number(duration))], cpuLines),
   },
   {
     name: 'slowlog',
-    args: '',
     help: 'show the latest slow commands of all nodes',
-    run: (session) => showReport(session, ['SLOWLOG'], slowlogLines),
+    run: ({ session }) => showReport(session, ['SLOWLOG'], slowlogLines),
   },
 ];
 

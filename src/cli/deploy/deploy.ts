@@ -13,7 +13,7 @@ import { allFindings } from '../admin/all-findings.js';
 import { CliError } from '../admin/errors.js';
 import { readProfile } from '../admin/profile.js';
 import type { CliSession } from '../admin/session.js';
-import { type Answer, STATUS } from '../admin/subcommand.js';
+import { type Answer, STATUS, usageError } from '../admin/subcommand.js';
 import type { Terminal } from '../admin/terminal.js';
 import { Deployment, PROFILE_FILE } from '../init/deployment.js';
 import type { DeploymentDirectory } from '../init/directory.js';
@@ -84,10 +84,7 @@ export async function deploy(
   const problem = mismatch?.isRefused
     ? `${mismatch.text}. Name the directory that you mean with --dir`
     : unknownNodeIn(options, folders);
-  if (problem !== '') {
-    terminal.error(`helios-cli: ${problem}`);
-    return { lines: [], data: { problem }, status: STATUS.usage };
-  }
+  if (problem !== '') return usageError(session, problem);
   const warnings = new Set<string>();
   // Progress goes to standard error: helios-cli exits at once if its output is closed.
   const say = (text: string): void => text.split('\n').forEach(terminal.error);

@@ -25,17 +25,16 @@ import { ListSummaries } from '../../../mail/lists/summaries.js';
 import { mailSettings } from '../../../mail/settings/settings.js';
 import { CliError } from '../errors.js';
 import { NAMESPACE } from '../mail-nodes.js';
-import type { CliSession } from '../session.js';
-import { type Answer, STATUS, type Subcommand, type SubcommandOption } from '../subcommand.js';
-import { table } from '../table.js';
 import {
-  type ListFlags,
-  NO_SECRET,
-  type OpenedLists,
-  openLists,
-  openSealed,
-  timeText,
-} from './list-access.js';
+  type Answer,
+  type CliCall,
+  type Flags,
+  STATUS,
+  type Subcommand,
+  type SubcommandOption,
+} from '../subcommand.js';
+import { table } from '../table.js';
+import { NO_SECRET, type OpenedLists, openLists, openSealed, timeText } from './list-access.js';
 
 const CONCURRENT_CHECKS = 8;
 const UNAUTHENTICATED =
@@ -51,10 +50,9 @@ const DNS_OPTION: SubcommandOption = {
 export const DOMAIN_SUBCOMMANDS: readonly Subcommand[] = [
   {
     name: 'smtp domains list',
-    args: '',
     help: 'list the stored domains and their keys',
     options: [NAMESPACE],
-    run: (session, _, given) => listDomains(session, given),
+    run: listDomains,
   },
   change('add', 'create or import a DKIM key, and print the DNS records', add, [
     { flags: '--key-file <path>', help: 'import this private key (PEM)' },
@@ -80,7 +78,7 @@ export const DOMAIN_SUBCOMMANDS: readonly Subcommand[] = [
 function change(
   verb: string,
   help: string,
-  run: (access: SealedAccess, domain: string, given: ListFlags) => Promise<Answer>,
+  run: (access: SealedAccess, domain: string, given: Flags) => Promise<Answer>,
   options: readonly SubcommandOption[] = [],
 ): Subcommand {
   return {
@@ -89,7 +87,8 @@ function change(
     help,
     options: [...options, NAMESPACE],
     audit: ([name], given) => actionText(`${verb} mail domain ${name}`, given),
-    run: async (session, [name = ''], given) => run(await openSealed(session, given), name, given),
+    run: async ({ session, args: [name = ''], given }) =>
+      run(await openSealed(session, given), name, given),
   };
 }
 
@@ -118,7 +117,7 @@ async function readDomains({ store, namespace, sealed }: OpenedLists) {
   return { domains, unreadable };
 }
 
-async function listDomains(session: CliSession, given: ListFlags): Promise<Answer> {
+async function listDomains({ session, given }: CliCall): Promise<Answer> {
   const access = await openLists(session, given);
   const { domains: stored, unreadable } = await readDomains(access);
   const summaries = new ListSummaries(access.store, access.namespace);
@@ -150,7 +149,7 @@ function readKey(file: string): string {
   }
 }
 
-async function add(access: SealedAccess, name: string, given: ListFlags): Promise<Answer> {
+async function add(access: SealedAccess, name: string, given: Flags): Promise<Answer> {
   const { keyFile, selector, dmarc } = given as Readonly<Record<string, string | undefined>>;
   const options = { key: keyFile === undefined ? undefined : readKey(keyFile), selector, dmarc };
   const resolver = createResolver((given.dns ?? []) as string[]);
@@ -168,11 +167,7 @@ async function remove(access: SealedAccess, name: string): Promise<Answer> {
   return { lines: (await removeDomain(access, name)).instructions, data: 'OK' };
 }
 
-async function checkDomains(
-  session: CliSession,
-  args: readonly string[],
-  given: ListFlags,
-): Promise<Answer> {
+async function checkDomains({ session, args, given }: CliCall): Promise<Answer> {
   const wanted = args.map(parseSendingDomain);
   const access = await openLists(session, given);
   const { domains: stored, unreadable } = await readDomains(access);

@@ -13,8 +13,7 @@ import { systemClock } from '../../../platform/clock.js';
 import { CliError } from '../errors.js';
 import { mailKeyPrefix } from '../mail-nodes.js';
 import type { CliSession } from '../session.js';
-
-export type ListFlags = Readonly<Record<string, unknown>>;
+import type { Flags } from '../subcommand.js';
 
 export interface OpenedLists extends ListAccess {
   /** Null without the secret. */
@@ -25,7 +24,7 @@ export const NO_SECRET =
   "this needs the mail nodes' lists.secret: set lists_secret_file in the profile, or " +
   'LISTS_SECRET_FILE (data/lists.secret after npm start)';
 
-export async function openAccess(session: CliSession, given: ListFlags): Promise<ListAccess> {
+export async function openAccess(session: CliSession, given: Flags): Promise<ListAccess> {
   const store = await session.store();
   const namespace = mailKeyPrefix(given);
   const { nodes } = await lookAtCluster(store, namespace);
@@ -33,19 +32,19 @@ export async function openAccess(session: CliSession, given: ListFlags): Promise
   return { store, db: session.db, namespace, nodes, clock: systemClock, warn };
 }
 
-export async function openLists(session: CliSession, given: ListFlags): Promise<OpenedLists> {
+export async function openLists(session: CliSession, given: Flags): Promise<OpenedLists> {
   const sealer = readSealer(session);
   const access = await openAccess(session, given);
   return { ...access, sealed: sealer && new SealedStore(access.store, access.namespace, sealer) };
 }
 
-export async function openSealed(session: CliSession, given: ListFlags): Promise<SealedAccess> {
+export async function openSealed(session: CliSession, given: Flags): Promise<SealedAccess> {
   const { sealed, ...access } = await openLists(session, given);
   if (sealed === null) throw new CliError(NO_SECRET);
   return { ...access, sealed };
 }
 
-export async function openMarkers(session: CliSession, given: ListFlags): Promise<FlushMarkers> {
+export async function openMarkers(session: CliSession, given: Flags): Promise<FlushMarkers> {
   return new FlushMarkers(await session.store(), mailKeyPrefix(given), session.db);
 }
 

@@ -18,26 +18,31 @@ import { summarizeLogin } from '../../../mail/lists/login-record.js';
 import { ListSummaries } from '../../../mail/lists/summaries.js';
 import { CliError } from '../errors.js';
 import { NAMESPACE } from '../mail-nodes.js';
-import type { CliSession } from '../session.js';
-import { type Answer, STATUS, type Subcommand, type SubcommandOption } from '../subcommand.js';
+import {
+  type Answer,
+  type CliCall,
+  type Flags,
+  STATUS,
+  type Subcommand,
+  type SubcommandOption,
+} from '../subcommand.js';
 import { table } from '../table.js';
 import { parseDurationMs } from '../values.js';
-import { type ListFlags, openLists, openSealed, timeText } from './list-access.js';
+import { openLists, openSealed, timeText } from './list-access.js';
 
 interface LoginCall {
   readonly access: SealedAccess;
   readonly name: string;
   readonly rest: readonly string[];
-  readonly given: ListFlags;
+  readonly given: Flags;
 }
 
 export const LOGIN_SUBCOMMANDS: readonly Subcommand[] = [
   {
     name: 'smtp logins list',
-    args: '',
     help: 'list the stored logins',
     options: [NAMESPACE],
-    run: (session, _, given) => listLogins(session, given),
+    run: listLogins,
   },
   change('add', 'add a login, and print its password once', add, {
     flags: '--senders <list>',
@@ -83,12 +88,12 @@ function change(
         ...given,
         overlap: overlap && `${Number(overlap) / 1000}s`,
       }),
-    run: async (session, [name = '', ...rest], given) =>
+    run: async ({ session, args: [name = '', ...rest], given }) =>
       run({ access: await openSealed(session, given), name: name.trim(), rest, given }),
   };
 }
 
-async function listLogins(session: CliSession, given: ListFlags): Promise<Answer> {
+async function listLogins({ session, given }: CliCall): Promise<Answer> {
   const { store, namespace, sealed } = await openLists(session, given);
   const records =
     sealed === null ? [] : [...(await sealed.read('login', await sealed.allFields()))];

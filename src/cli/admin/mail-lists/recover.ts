@@ -12,13 +12,11 @@ import { withReadableBackups } from '../backup-source.js';
 import { CliError } from '../errors.js';
 import { mailKeyPrefix, NAMESPACE } from '../mail-nodes.js';
 import { RESTORE_POINT_OPTION } from '../restore.js';
-import type { CliSession } from '../session.js';
-import type { Answer, Subcommand } from '../subcommand.js';
-import { type ListFlags, openMarkers } from './list-access.js';
+import type { Answer, CliCall, Subcommand } from '../subcommand.js';
+import { openMarkers } from './list-access.js';
 
 export const RECOVER_SUBCOMMAND: Subcommand = {
   name: 'smtp recover',
-  args: '',
   help: 'write back lost logins and domains from running nodes, or undo a flush',
   options: [
     {
@@ -40,16 +38,17 @@ export const RECOVER_SUBCOMMAND: Subcommand = {
       given,
     );
   },
-  run(session, _, given) {
+  run(call) {
+    const { given } = call;
     if (given.from !== undefined && given.acceptLoss)
       throw new CliError('expected either --from or --accept-loss');
-    if (given.from !== undefined) return recoverFromBackup(session, given);
+    if (given.from !== undefined) return recoverFromBackup(call);
     if (given.at !== undefined) throw new CliError('--at needs --from');
-    return (given.acceptLoss ? acceptLoss : recover)(session, given);
+    return (given.acceptLoss ? acceptLoss : recover)(call);
   },
 };
 
-async function recoverFromBackup(session: CliSession, given: ListFlags): Promise<Answer> {
+async function recoverFromBackup({ session, given }: CliCall): Promise<Answer> {
   // Loaded lazily, because other subcommands do not need the store's modules.
   const { recoverFlushedMail } = await import('../../restore/flushed-mail.js');
   const request = {
@@ -62,7 +61,7 @@ async function recoverFromBackup(session: CliSession, given: ListFlags): Promise
   );
 }
 
-async function recover(session: CliSession, given: ListFlags): Promise<Answer> {
+async function recover({ session, given }: CliCall): Promise<Answer> {
   const store = await session.store();
   const { finished, unfinished } = await recoverFromNodes(store, mailKeyPrefix(given), systemClock);
   if (unfinished.length > 0)
@@ -76,7 +75,7 @@ async function recover(session: CliSession, given: ListFlags): Promise<Answer> {
   return { lines, data: { nodes: finished, lost } };
 }
 
-async function acceptLoss(session: CliSession, given: ListFlags): Promise<Answer> {
+async function acceptLoss({ session, given }: CliCall): Promise<Answer> {
   const markers = await openMarkers(session, given);
   const lost = await markers.lostLists();
   for (const list of lost) await markers.clear(list);

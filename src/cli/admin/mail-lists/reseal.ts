@@ -9,22 +9,20 @@ import { secretIdsOf } from '../../../mail/lists/followers.js';
 import { LIST_KINDS } from '../../../mail/lists/sealed-store.js';
 import { CliError } from '../errors.js';
 import { NAMESPACE } from '../mail-nodes.js';
-import type { CliSession } from '../session.js';
-import { type Answer, STATUS, type Subcommand } from '../subcommand.js';
-import { type ListFlags, openSealed } from './list-access.js';
+import { type Answer, type CliCall, STATUS, type Subcommand } from '../subcommand.js';
+import { openSealed } from './list-access.js';
 
 const CONCURRENT_WRITES = 16;
 
 export const RESEAL_SUBCOMMAND: Subcommand = {
   name: 'smtp reseal',
-  args: '',
   help: 'encrypt the logins, domains and shared settings with the first lists.secret',
   options: [NAMESPACE],
   audit: (_, given) => actionText('reseal mail logins and domains', given),
-  run: (session, _, given) => reseal(session, given),
+  run: reseal,
 };
 
-async function reseal(session: CliSession, given: ListFlags): Promise<Answer> {
+async function reseal({ session, given }: CliCall): Promise<Answer> {
   const access = await openSealed(session, given);
   await prepareChange(access);
   const { sealed, nodes } = access;

@@ -24,9 +24,8 @@ import { parseSharedSettings } from '../../../mail/settings/shared-settings.js';
 import { pause } from '../../../platform/deadline.js';
 import { CliError } from '../errors.js';
 import { NAMESPACE } from '../mail-nodes.js';
-import type { CliSession } from '../session.js';
-import { type Answer, STATUS, type Subcommand } from '../subcommand.js';
-import { type ListFlags, openSealed, timeText } from './list-access.js';
+import { type Answer, type CliCall, type Flags, STATUS, type Subcommand } from '../subcommand.js';
+import { openSealed, timeText } from './list-access.js';
 
 const FOLLOW_TIMEOUT_MS = 5_000;
 const POLL_MS = 100;
@@ -49,7 +48,7 @@ export const SETTINGS_SUBCOMMANDS: readonly Subcommand[] = [
     help: 'print the shared settings as YAML, and which nodes use them',
     options: [NAMESPACE],
     isDefault: true,
-    run: (session, [number], given) => show(session, number, given),
+    run: show,
   },
   {
     name: 'smtp settings apply',
@@ -57,7 +56,7 @@ export const SETTINGS_SUBCOMMANDS: readonly Subcommand[] = [
     help: 'replace the shared settings with the shareable ones of an smtp.yaml',
     options: [DRY_RUN, FORCE, NAMESPACE],
     audit: (args, given) => actionText('apply shared mail settings', given, args),
-    run: (session, [file], given) => apply(session, file!, given),
+    run: apply,
   },
   {
     name: 'smtp settings rollback',
@@ -65,11 +64,11 @@ export const SETTINGS_SUBCOMMANDS: readonly Subcommand[] = [
     help: "return to the previous or a given revision; 0: to each node's own settings",
     options: [DRY_RUN, NAMESPACE],
     audit: (args, given) => actionText('roll back shared mail settings', given, args),
-    run: (session, [number], given) => rollBack(session, number, given),
+    run: rollBack,
   },
 ];
 
-async function show(session: CliSession, number: string | undefined, given: ListFlags) {
+async function show({ session, args: [number], given }: CliCall) {
   const access = await openSealed(session, given);
   const stored = await readSettings(access);
   if (stored.state !== 'current') throw new CliError(UNUSABLE[stored.state]);
@@ -93,7 +92,7 @@ async function show(session: CliSession, number: string | undefined, given: List
   };
 }
 
-async function apply(session: CliSession, file: string, given: ListFlags): Promise<Answer> {
+async function apply({ session, args: [file = ''], given }: CliCall): Promise<Answer> {
   const { texts, skipped } = parseSharedSettings(file, readText(file));
   const access = await openSealed(session, given);
   if (skipped.length > 0) access.warn(`these stay in each node's own file: ${skipped.join(', ')}`);
@@ -104,7 +103,7 @@ async function apply(session: CliSession, file: string, given: ListFlags): Promi
   return change(access, stored, texts, given);
 }
 
-async function rollBack(session: CliSession, number: string | undefined, given: ListFlags) {
+async function rollBack({ session, args: [number], given }: CliCall) {
   const access = await openSealed(session, given);
   const stored = await readSettings(access);
   if (number === '0' && stored.state !== 'unreadable') return change(access, stored, {}, given);
@@ -125,7 +124,7 @@ async function change(
   access: SealedAccess,
   stored: StoredSettings,
   texts: SettingTexts,
-  given: ListFlags,
+  given: Flags,
 ): Promise<Answer> {
   const [current] = stored.revisions;
   if (!given.force) checkPoolsAreFollowed(access, texts);

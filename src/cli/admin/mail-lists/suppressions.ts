@@ -20,10 +20,17 @@ import {
 import { CliError } from '../errors.js';
 import { mailKeyPrefix, NAMESPACE } from '../mail-nodes.js';
 import type { CliSession } from '../session.js';
-import { type Answer, STATUS, type Subcommand, type SubcommandOption } from '../subcommand.js';
+import {
+  type Answer,
+  type CliCall,
+  type Flags,
+  STATUS,
+  type Subcommand,
+  type SubcommandOption,
+} from '../subcommand.js';
 import { table } from '../table.js';
 import { wholeNumber } from '../values.js';
-import { type ListFlags, openAccess, timeText } from './list-access.js';
+import { openAccess, timeText } from './list-access.js';
 import {
   CSV_HEADER,
   csvLine,
@@ -129,7 +136,7 @@ function checkSource(text: string): string {
 
 function filterOf(
   find: string | undefined,
-  { login, since, until, source }: ListFlags,
+  { login, since, until, source }: Flags,
 ): SuppressionFilter {
   const timeOf = (text: unknown): number | undefined =>
     text === undefined ? undefined : parseQueryTime(String(text), Date.now())!;
@@ -145,11 +152,11 @@ function filterOf(
   };
 }
 
-async function openList(session: CliSession, given: ListFlags): Promise<SuppressionStore> {
+async function openList(session: CliSession, given: Flags): Promise<SuppressionStore> {
   return new SuppressionStore(await session.store(), mailKeyPrefix(given), Date.now);
 }
 
-async function listEntries(session: CliSession, [find]: readonly string[], given: ListFlags) {
+async function listEntries({ session, args: [find], given }: CliCall) {
   const limit = Number(given.limit ?? 100);
   if (limit > LIMIT_MAX)
     throw new CliError(`--limit is at most ${LIMIT_MAX}; use "export" for more`);
@@ -163,12 +170,12 @@ async function listEntries(session: CliSession, [find]: readonly string[], given
   return { lines: [...(rows.length === 0 ? [] : table(heading, rows)), count], data: page };
 }
 
-async function addAddresses(session: CliSession, words: readonly string[], given: ListFlags) {
+async function addAddresses({ session, args: words, given }: CliCall) {
   const entries = parseAddresses(words).map((address) => ({ address, reason: '' }));
   return addEntries(session, { ...emptySuppressionFile(), entries }, 'manual', given);
 }
 
-async function importFile(session: CliSession, [path = '']: readonly string[], given: ListFlags) {
+async function importFile({ session, args: [path = ''], given }: CliCall) {
   const text = await (path === '-' ? buffer(process.stdin) : readFile(path))
     .then(decodeSuppressionFile)
     .catch((error: unknown) => {
@@ -187,7 +194,7 @@ async function importFile(session: CliSession, [path = '']: readonly string[], g
   return addEntries(session, file, 'import', given);
 }
 
-function doubtWarnings({ doubtful }: SuppressionFile, { login = EVERYBODY }: ListFlags): string[] {
+function doubtWarnings({ doubtful }: SuppressionFile, { login = EVERYBODY }: Flags): string[] {
   const { marketing, invalidExpiry } = doubtful;
   const warnings: string[] = [];
   if (marketing > 0 && login === EVERYBODY) {
@@ -209,7 +216,7 @@ async function addEntries(
   session: CliSession,
   { entries, skipped, ignored: { expired, marketing }, doubtful, warnings }: SuppressionFile,
   source: Suppression['source'],
-  given: ListFlags,
+  given: Flags,
 ): Promise<Answer> {
   const limit = `the suppression list holds at most ${countText(SUPPRESSIONS_MAX.all)} entries`;
   if (entries.length > SUPPRESSIONS_MAX.all) throw new CliError(`${limit}; nothing was added`);
@@ -269,7 +276,7 @@ async function addEntries(
 }
 
 /** With --json, prints one object per line. */
-async function exportEntries(session: CliSession, [find]: readonly string[], given: ListFlags) {
+async function exportEntries({ session, args: [find], given }: CliCall) {
   const pages = (await openList(session, given)).scan(filterOf(find, given));
   if (!session.isJson) session.terminal.out(CSV_HEADER);
   for await (const page of pages) {
@@ -279,7 +286,7 @@ async function exportEntries(session: CliSession, [find]: readonly string[], giv
   return undefined;
 }
 
-async function removeEntries(session: CliSession, targets: readonly string[], given: ListFlags) {
+async function removeEntries({ session, args: targets, given }: CliCall) {
   const selectors = ['login', 'since', 'until', 'source', 'all'];
   if (targets.length === 0 && !selectors.some((name) => name in given))
     throw new CliError('expected addresses, domains, --login, --since, --until, --source or --all');

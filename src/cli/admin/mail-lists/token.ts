@@ -4,13 +4,13 @@ import { actionText } from '../../../base/audit-text.js';
 import { formatDuration } from '../../../base/quantities.js';
 import { issueToken } from '../../../mail/admin/token.js';
 import { NAMESPACE } from '../mail-nodes.js';
-import type { Subcommand } from '../subcommand.js';
+import type { Flags, Subcommand } from '../subcommand.js';
 import { parseDurationMs } from '../values.js';
-import { type ListFlags, openSealed, timeText } from './list-access.js';
+import { openSealed, timeText } from './list-access.js';
 
 const DEFAULT_LIFETIME_MS = 90 * 86_400_000;
 
-function lifetimeMs({ validFor }: ListFlags): number {
+function lifetimeMs({ validFor }: Flags): number {
   return Number(validFor ?? DEFAULT_LIFETIME_MS);
 }
 
@@ -27,7 +27,7 @@ export const TOKEN_SUBCOMMAND: Subcommand = {
       ...given,
       validFor: formatDuration(lifetimeMs(given)),
     }),
-  async run(session, [holder = ''], given) {
+  async run({ session, args: [holder = ''], given }) {
     const data = await issueToken(await openSealed(session, given), holder, lifetimeMs(given));
     const line = `This token can change every login and domain until ${timeText(data.expiresAt)}:`;
     return { lines: [line, data.token], data };

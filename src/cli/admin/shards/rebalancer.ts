@@ -10,7 +10,7 @@ import { systemClock } from '../../../platform/clock.js';
 import { pause } from '../../../platform/deadline.js';
 import { CliError } from '../errors.js';
 import type { CliSession } from '../session.js';
-import { type Answer, STATUS, type Subcommand } from '../subcommand.js';
+import { type Answer, type CliCall, type Flags, STATUS, type Subcommand } from '../subcommand.js';
 import { table } from '../table.js';
 import { ShardClients, shortId } from './shard-view.js';
 
@@ -25,7 +25,6 @@ const PAUSED_MESSAGE = 'Rebalancing is paused: run "shards resume".';
 export const REBALANCER_SUBCOMMANDS: readonly Subcommand[] = [
   {
     name: 'shards status',
-    args: '',
     help: 'show the progress of background rebalancing',
     options: [{ flags: '--wait', help: 'wait until it has finished, is paused or stays blocked' }],
     run: showStatus,
@@ -34,26 +33,24 @@ export const REBALANCER_SUBCOMMANDS: readonly Subcommand[] = [
     name: 'shards auto',
     args: '<on|off>',
     help: 'rebalance automatically whenever a shard is added',
-    run: (session, [value = '']) =>
+    run: ({ session, args: [value = ''] }) =>
       sendAction(session, ['AUTO', value], `Automatic rebalancing is ${value.toLowerCase()}.`),
   },
   {
     name: 'shards pause',
-    args: '',
     help: 'pause background rebalancing',
-    run: (session) => sendAction(session, ['PAUSE'], 'Rebalancing is paused.'),
+    run: ({ session }) => sendAction(session, ['PAUSE'], 'Rebalancing is paused.'),
   },
   {
     name: 'shards resume',
-    args: '',
     help: 'resume background rebalancing',
-    run: (session) => sendAction(session, ['RESUME'], 'Rebalancing is no longer paused.'),
+    run: ({ session }) => sendAction(session, ['RESUME'], 'Rebalancing is no longer paused.'),
   },
   {
     name: 'shards undrain',
     args: '<shard>',
     help: 'let a shard that is marked for removal receive slots again',
-    run: (session, [shard = '']) =>
+    run: ({ session, args: [shard = ''] }) =>
       sendAction(session, ['UNDRAIN', shard], 'The shard is no longer marked for removal.'),
   },
   {
@@ -66,7 +63,7 @@ export const REBALANCER_SUBCOMMANDS: readonly Subcommand[] = [
     name: 'shards unpin-queue',
     args: '<queue>',
     help: 'let rebalancing move a pinned queue again',
-    run: (session, [queue = '']) =>
+    run: ({ session, args: [queue = ''] }) =>
       sendAction(session, ['UNPIN', String(slotOf(queue))], `Queue ${queue} is no longer pinned.`),
   },
 ];
@@ -120,7 +117,7 @@ async function sendAction(
 export async function runRebalancer(
   session: CliSession,
   drained: string | null,
-  { preview, background }: Readonly<Record<string, unknown>>,
+  { preview, background }: Flags,
 ): Promise<Answer> {
   const drain = drained === null ? [] : ['DRAIN', drained];
   const { plan } = await readStatus(session, drain);
@@ -171,10 +168,7 @@ async function pollStatusUntil(
   }
 }
 
-async function moveQueue(
-  session: CliSession,
-  [queue = '', name = '']: readonly string[],
-): Promise<Answer> {
+async function moveQueue({ session, args: [queue = '', name = ''] }: CliCall): Promise<Answer> {
   const slot = slotOf(queue);
   const clients = new ShardClients(session);
   const shard = clients.find(await clients.list(), name).id;
@@ -191,11 +185,7 @@ async function moveQueue(
   return { lines: [statusHeadline(status), pending], data, status: STATUS.failed };
 }
 
-async function showStatus(
-  session: CliSession,
-  _args: readonly string[],
-  { wait }: Readonly<Record<string, unknown>>,
-): Promise<Answer> {
+async function showStatus({ session, given: { wait } }: CliCall): Promise<Answer> {
   const status = await pollStatusUntil(session, () => wait !== true);
   const { state, auto, shards, migrations, pinned_slots: pinned } = status;
   const rows = shards.map(({ id, state, count, usage }) => [

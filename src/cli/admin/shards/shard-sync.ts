@@ -7,11 +7,10 @@ import { shardStatusFindings } from '../../../diagnostics/shard-findings.js';
 import { systemClock } from '../../../platform/clock.js';
 import { pause } from '../../../platform/deadline.js';
 import type { CliSession } from '../session.js';
-import { type Answer, STATUS } from '../subcommand.js';
+import { type Answer, type Flags, STATUS } from '../subcommand.js';
 import { addressOf, type ShardClients, type ShardView } from './shard-view.js';
 
 type Fields = Readonly<Record<string, string>>;
-type Flags = Readonly<Record<string, unknown>>;
 
 /** A long timeout, because the shard tries each unreachable member of the other shards. */
 const ROTATE_TIMEOUT_MS = 60_000;

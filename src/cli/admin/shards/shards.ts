@@ -15,7 +15,7 @@ import { systemClock } from '../../../platform/clock.js';
 import { pause } from '../../../platform/deadline.js';
 import { CliError, UnreachableError } from '../errors.js';
 import type { CliSession } from '../session.js';
-import { type Answer, STATUS, type Subcommand } from '../subcommand.js';
+import { type Answer, type CliCall, STATUS, type Subcommand } from '../subcommand.js';
 import { table } from '../table.js';
 import { wordListParser } from '../values.js';
 import {
@@ -30,16 +30,11 @@ import {
 import { rotateSecret, SHARD_USER, shardLogin, statusOf } from './shard-sync.js';
 import { ShardClients, type ShardUsage, type ShardView, shortId } from './shard-view.js';
 
-type Flags = Readonly<Record<string, unknown>>;
-
-interface ShardContext {
-  readonly session: CliSession;
+interface ShardContext extends CliCall {
   readonly clients: ShardClients;
   /** Empty if the cluster is unsharded. */
   readonly all: readonly ShardView[];
 }
-
-type ShardHandler = (known: ShardContext, args: readonly string[], given: Flags) => Promise<Answer>;
 
 const BALANCE_METRICS = ['slots', 'memory', 'load'] as const;
 type BalanceMetric = (typeof BALANCE_METRICS)[number];
@@ -120,13 +115,13 @@ function subcommand(
   name: string,
   args: string,
   help: string,
-  work: ShardHandler,
+  work: (known: ShardContext) => Promise<Answer>,
   options: Subcommand['options'] = [],
 ): Subcommand {
-  const run: Subcommand['run'] = async (session, words, given) => {
-    const clients = new ShardClients(session);
+  const run: Subcommand['run'] = async (call) => {
+    const clients = new ShardClients(call.session);
     try {
-      return await work({ session, clients, all: await clients.list() }, words, given);
+      return await work({ ...call, clients, all: await clients.list() });
     } finally {
       clients.close();
     }
@@ -203,11 +198,8 @@ function migrationText({ state, to, from, count }: MigrationStatus): string {
   return `${count} ${state}${other ?? ''}`;
 }
 
-async function runAdd(
-  { session, all }: ShardContext,
-  [address = '']: readonly string[],
-  given: Flags,
-): Promise<Answer> {
+async function runAdd({ session, all, args, given }: ShardContext): Promise<Answer> {
+  const [address = ''] = args;
   const id = await addShard(session, address, given.force === true);
   if (all.some((shard) => shard.id === id && shard.slots.length > 0)) {
     return { lines: [`Shard ${shortId(id)} is now at ${address}.`], data: { id } };
@@ -233,10 +225,7 @@ async function addShard(session: CliSession, address: string, force = false): Pr
 }
 
 /** Removes a drained shard from every other shard's topology. */
-async function removeShard(
-  { clients, all }: ShardContext,
-  [name = '']: readonly string[],
-): Promise<Answer> {
+async function removeShard({ clients, all, args: [name = ''] }: ShardContext): Promise<Answer> {
   const { id, slots } = clients.find(all, name);
   if (slots.length > 0) {
     const has = `${shortId(id)} has ${pluralize(slots.length, 'slot')}`;
@@ -254,11 +243,7 @@ async function removeShard(
   return withProblems({ lines: [`Shard ${shortId(id)} was removed.`], data: 'OK' }, problems);
 }
 
-async function claim(
-  { session }: ShardContext,
-  args: readonly string[],
-  given: Flags,
-): Promise<Answer> {
+async function claim({ session, args, given }: ShardContext): Promise<Answer> {
   const words = ['GROUPS', 'CLAIM', ...args];
   if (given.force === true) words.push('FORCE');
   if (given.with !== undefined) words.push('WITH', String(given.with));
@@ -277,11 +262,7 @@ async function claim(
   return withProblems({ lines: [line], data: { slots, lost } }, problems);
 }
 
-function runRotate(
-  { session, clients, all }: ShardContext,
-  _args: readonly string[],
-  given: Flags,
-): Promise<Answer> {
+function runRotate({ session, clients, all, given }: ShardContext): Promise<Answer> {
   return rotateSecret(session, clients, all, given);
 }
 
@@ -320,10 +301,7 @@ async function cancelMigrations({ clients, all }: ShardContext): Promise<Answer>
 // Slot migrations.
 
 /** Throws if the cluster is rebalancing, because the two plans would interfere. */
-async function manualConstraints(
-  { session }: ShardContext,
-  given: Flags,
-): Promise<PlanConstraints> {
+async function manualConstraints({ session, given }: ShardContext): Promise<PlanConstraints> {
   const status = await statusIfAllowed(session);
   if (status === null) return UNCONSTRAINED;
   if (isRebalancing(status) && status.remaining_slots > 0 && given.preview !== true) {
@@ -333,17 +311,14 @@ async function manualConstraints(
   return { draining, pinned: status.pinned_slots };
 }
 
-async function moveSlots(
-  known: ShardContext,
-  [text = '', name = '']: readonly string[],
-  given: Flags,
-): Promise<Answer> {
-  const { clients, all } = known;
+async function moveSlots(known: ShardContext): Promise<Answer> {
+  const { clients, all, args } = known;
+  const [text = '', name = ''] = args;
   const wanted = new Set(parseSlots(text));
   if (wanted.size === 0)
     throw new CliError(`invalid slots "${text}"; expected a list such as 0-99,200`);
   const { id: to } = clients.find(all, name);
-  if ((await manualConstraints(known, given)).draining.includes(to)) {
+  if ((await manualConstraints(known)).draining.includes(to)) {
     throw new CliError(
       `${shortId(to)} is marked for removal: run "shards undrain ${shortId(to)}" first`,
     );
@@ -351,33 +326,32 @@ async function moveSlots(
   const moves = all
     .filter(({ id }) => id !== to)
     .map(({ id, slots }) => ({ from: id, to, slots: slots.filter((slot) => wanted.has(slot)) }));
-  return executePlan(known, moves, given);
+  return executePlan(known, moves);
 }
 
-function drainShard(
-  { session, clients, all }: ShardContext,
-  [name = '']: readonly string[],
-  given: Flags,
-): Promise<Answer> {
+function drainShard({
+  session,
+  clients,
+  all,
+  args: [name = ''],
+  given,
+}: ShardContext): Promise<Answer> {
   return runRebalancer(session, clients.find(all, name).id, given);
 }
 
 /** The cluster's rebalancer counts only slots, so other measures become manual migrations. */
-async function rebalance(
-  known: ShardContext,
-  _args: readonly string[],
-  given: Flags,
-): Promise<Answer> {
+async function rebalance(known: ShardContext): Promise<Answer> {
+  const { given } = known;
   if (known.all.length === 0) return { lines: [NOTHING_TO_MOVE], data: [] };
   const [by = 'slots'] = (given.by ?? []) as readonly BalanceMetric[];
   if (by === 'slots') return runRebalancer(known.session, null, given);
   if (given.background === true) throw new CliError('--background balances by slots only');
-  const constraints = await manualConstraints(known, given);
+  const constraints = await manualConstraints(known);
   const pinned = new Set(constraints.pinned);
   const loads = (await measureLoads(known, by))
     .filter(({ id }) => !constraints.draining.includes(id))
     .map((shard) => ({ ...shard, slots: shard.slots.filter((slot) => !pinned.has(slot)) }));
-  return executePlan(known, rebalancePlan(loads), given);
+  return executePlan(known, rebalancePlan(loads));
 }
 
 async function measureLoads(
@@ -394,15 +368,14 @@ async function measureLoads(
 }
 
 async function executePlan(
-  { session, clients, all }: ShardContext,
+  { session, clients, all, given }: ShardContext,
   moves: readonly PlannedMigration[],
-  { preview }: Flags,
 ): Promise<Answer> {
   const planned = moves.filter(({ slots }) => slots.length > 0);
   const data = planned.map((each) => ({ ...each, slots: formatSlots(each.slots) }));
   const total = planned.reduce((sum, { slots }) => sum + slots.length, 0);
   if (total === 0) return { lines: [NOTHING_TO_MOVE], data };
-  if (preview === true) {
+  if (given.preview === true) {
     const lines = planned.map(({ from, to, slots }) => {
       return transferText({ from, to, count: slots.length, slots: formatSlots(slots) });
     });
