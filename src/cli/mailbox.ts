@@ -2,6 +2,7 @@
 // and never relays. The file is complete before the message is accepted.
 
 import { randomUUID } from 'node:crypto';
+import { once } from 'node:events';
 import { createWriteStream } from 'node:fs';
 import { rename, rm } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -34,15 +35,9 @@ export async function openMailbox(
       }, done);
     },
   });
-  await new Promise<void>((resolve, reject) => {
-    server.once('error', reject);
-    server.listen(at.port, at.host, () => {
-      server.off('error', reject);
-      resolve();
-    });
-  });
   // An error on one connection must not crash the process.
   server.on('error', () => {});
+  await once(server.listen(at.port, at.host), 'listening');
   const address = server.server.address();
   return {
     port: typeof address === 'object' && address !== null ? address.port : at.port,

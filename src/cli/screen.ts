@@ -3,6 +3,7 @@
 
 import { join, relative } from 'node:path';
 import { formatEndpoint } from '../config/endpoint.js';
+import { table } from './admin/table.js';
 import {
   addressOf,
   type ClusterPlan,
@@ -34,7 +35,7 @@ export function readyScreen(facts: ReadyScreenInput): string {
 }
 
 function nodeTable({ plan, leaders, pids }: ReadyScreenInput): string[] {
-  const rows = [['', 'clients', 'metrics', 'members', 'pid', '']];
+  const rows: string[][] = [];
   const pid = (name: string): string => String(pids.get(name) ?? '');
   const at = (port: number): string => formatEndpoint({ host: plan.host, port });
   for (const node of plan.atlas) {
@@ -69,12 +70,7 @@ function nodeTable({ plan, leaders, pids }: ReadyScreenInput): string[] {
       `-> ${plan.mailbox.directory}/*.eml`,
     ]);
   }
-  const widths = (rows[0] ?? []).map((_, column) =>
-    Math.max(...rows.map((row) => (row[column] ?? '').length)),
-  );
-  return rows.map((row) =>
-    `  ${row.map((cell, column) => cell.padEnd(widths[column] ?? 0)).join('  ')}`.trimEnd(),
-  );
+  return table(['', 'clients', 'metrics', 'members', 'pid', ''], rows).map((line) => `  ${line}`);
 }
 
 function redisHints({ plan }: ReadyScreenInput): string[] {

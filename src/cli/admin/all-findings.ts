@@ -8,7 +8,7 @@ import { type ShardReport, slotFindings } from '../../diagnostics/slot-findings.
 import { systemClock } from '../../platform/clock.js';
 import type { CliSession } from './session.js';
 import { shardSyncFindings } from './shards/shard-sync.js';
-import { ShardClients, type ShardView } from './shards/shard-view.js';
+import { listShards, ShardClients, type ShardView } from './shards/shard-view.js';
 
 const SHARDS_NOT_CHECKED: Finding = {
   level: 'warning',
@@ -37,9 +37,9 @@ async function checkSlots(session: CliSession): Promise<Finding[]> {
   const clients = new ShardClients(session);
   try {
     // Other checks report a node that cannot answer.
-    const shards = await clients
-      .list()
-      .catch((error: unknown) => (hasErrorCode(error, 'NOPERM') ? null : []));
+    const shards = await listShards(session).catch((error: unknown) =>
+      hasErrorCode(error, 'NOPERM') ? null : [],
+    );
     if (shards === null) return [SHARDS_NOT_CHECKED];
     const survey = () => Promise.all(shards.map((each) => queryShard(clients, each)));
     return await slotFindings(survey, systemClock);

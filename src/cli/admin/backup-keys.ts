@@ -12,7 +12,7 @@ import { InvalidValue } from '../../config/problem.js';
 import { AgeError, ageRecipientOf, generateAgeIdentity } from '../../platform/age-thread.js';
 import { isoTime } from '../../platform/iso-time.js';
 import type { BackupKey } from '../../store/backup/target.js';
-import { CliError } from './errors.js';
+import { CliError, withCliError } from './errors.js';
 import type { Answer, Subcommand, SubcommandOption } from './subcommand.js';
 
 /** Relative to a deployment directory. `deploy` never copies `private/` to a host. */
@@ -60,11 +60,7 @@ async function writeKeyFile(file: string, advise: (line: string) => void): Promi
   if (!existsSync(dirname(file)))
     throw new CliError(`the directory ${dirname(file)} does not exist. Choose another location`);
   const { recipient, text } = await newBackupKey();
-  try {
-    writeFileSync(file, text, { mode: 0o600, flag: 'wx', flush: true });
-  } catch (error) {
-    throw new CliError(reasonOf(error));
-  }
+  withCliError(() => writeFileSync(file, text, { mode: 0o600, flag: 'wx', flush: true }));
   advise(`Keep a copy of ${file} elsewhere: without it, the backups cannot be restored.`);
   return { lines: [recipient], data: { file, recipient } };
 }

@@ -4,20 +4,25 @@
 import { isUnknownCommand } from '../../base/error-replies.js';
 import { parseEndpoint } from '../../config/endpoint.js';
 import { InvalidValue } from '../../config/problem.js';
-import {
-  infoOf,
-  type MemberView,
-  peerFields,
-  type StoreView,
-} from '../../diagnostics/cluster-view.js';
+import { infoOf, type MemberView, type StoreView } from '../../diagnostics/cluster-view.js';
 import { detachmentOf, isReplicating } from '../../diagnostics/failures.js';
 import { isLeader, listedMember, storeViewOf, withInfo } from '../../diagnostics/member-views.js';
 import { CliError } from './errors.js';
 import { NodeClient } from './node-client.js';
+import { recordsOf } from './replies.js';
 import type { CliSession } from './session.js';
 
 /** A member that takes longer is reported as unreachable. */
 const REPLY_TIMEOUT_MS = 2_000;
+
+/** Polls once. Rejects like ClusterWatch.look(). */
+export function lookAtMembers(
+  session: CliSession,
+  sections?: readonly string[],
+): Promise<StoreView> {
+  const watch = new ClusterWatch(session, sections);
+  return watch.look().finally(() => watch.close());
+}
 
 export class ClusterWatch {
   readonly #session: CliSession;
@@ -52,7 +57,7 @@ export class ClusterWatch {
 
   /** Lists the members, preferably from the leader, which alone knows their lag. */
   async #listPeers(): Promise<Record<string, string>[]> {
-    const peers = parsePeers(await this.#listPeersAtAnyNode());
+    const peers = recordsOf(await this.#listPeersAtAnyNode());
     const leader = peers.find(({ role }) => role === 'leader');
     if (leader === undefined || leader.state === 'self') return peers;
     return (await this.#listPeersAt(leader.resp ?? '')) ?? peers;
@@ -61,7 +66,7 @@ export class ClusterWatch {
   async #listPeersAt(address: string): Promise<Record<string, string>[] | null> {
     try {
       const client = await this.#clientAt(address);
-      return parsePeers(await client.ask(['RAFT.LISTPEERS'], REPLY_TIMEOUT_MS));
+      return recordsOf(await client.ask(['RAFT.LISTPEERS'], REPLY_TIMEOUT_MS));
     } catch {
       return null;
     }
@@ -109,8 +114,4 @@ export class ClusterWatch {
     await client.connect();
     return client;
   }
-}
-
-function parsePeers(reply: unknown): Record<string, string>[] {
-  return (reply as readonly unknown[]).map((line) => peerFields(String(line)));
 }

@@ -7,7 +7,7 @@ import { staleHostFindings } from '../../diagnostics/config-findings.js';
 import { withFittingAdvice } from '../../diagnostics/deployed-advice.js';
 import { CHECK_COUNT } from '../../diagnostics/findings.js';
 import { allFindings } from './all-findings.js';
-import { ClusterWatch } from './cluster-watch.js';
+import { lookAtMembers } from './cluster-watch.js';
 import { UnreachableError } from './errors.js';
 import { mailKeyPrefix, NAMESPACE } from './mail-nodes.js';
 import { NodeClient } from './node-client.js';
@@ -37,29 +37,23 @@ async function diagnoseShard(
   namespace: string | null,
   givenHosts: CliSession['hosts'],
 ): Promise<Answer> {
-  const watch = new ClusterWatch(session);
-  try {
-    const view = await watch.look();
-    const findings = withFittingAdvice(view, [
-      ...(await allFindings(session, view, namespace)),
-      ...staleHostFindings(
-        'the URL or profile of helios-cli',
-        await staleHosts(session, givenHosts, view),
-      ),
-    ]);
-    const found = findings.flatMap(({ level, member, what, advice }) => [
-      '',
-      ...wrapText(`${level.toUpperCase()}  ${member}${member && ': '}${what}`, 0),
-      ...wrapText(advice, 4),
-    ]);
-    const count =
-      findings.length === 0 ? 'nothing is wrong' : pluralize(findings.length, 'finding');
-    const lines = [summary(view), ...found, '', `${CHECK_COUNT} checks per member: ${count}.`];
-    const isBad = findings.some(({ level }) => level === 'problem');
-    return { lines, data: { findings }, status: isBad ? STATUS.failed : STATUS.done };
-  } finally {
-    watch.close();
-  }
+  const view = await lookAtMembers(session);
+  const findings = withFittingAdvice(view, [
+    ...(await allFindings(session, view, namespace)),
+    ...staleHostFindings(
+      'the URL or profile of helios-cli',
+      await staleHosts(session, givenHosts, view),
+    ),
+  ]);
+  const found = findings.flatMap(({ level, member, what, advice }) => [
+    '',
+    ...wrapText(`${level.toUpperCase()}  ${member}${member && ': '}${what}`, 0),
+    ...wrapText(advice, 4),
+  ]);
+  const count = findings.length === 0 ? 'nothing is wrong' : pluralize(findings.length, 'finding');
+  const lines = [summary(view), ...found, '', `${CHECK_COUNT} checks per member: ${count}.`];
+  const isBad = findings.some(({ level }) => level === 'problem');
+  return { lines, data: { findings }, status: isBad ? STATUS.failed : STATUS.done };
 }
 
 /** The hosts that cannot be reached, except members, which other checks report. */

@@ -1,7 +1,18 @@
 // Errors that helios-cli prints without a stack trace.
 
+import { reasonOf } from '../../base/errors.js';
+
 /** A subcommand failed. The message tells the user why. */
 export class CliError extends Error {}
+
+/** Runs a file access, and reports its failure as a CliError that begins with `prefix`. */
+export function withCliError<T>(access: () => T, prefix = ''): T {
+  try {
+    return access();
+  } catch (error) {
+    throw new CliError(prefix + reasonOf(error));
+  }
+}
 
 /** A node gave no answer. */
 export class UnreachableError extends Error {

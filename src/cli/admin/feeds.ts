@@ -3,6 +3,7 @@
 import { bytesText, countText } from '../../base/quantities.js';
 import { CliError } from './errors.js';
 import type { CommandWords } from './node-client.js';
+import { fieldsOf } from './replies.js';
 import type { CliSession } from './session.js';
 import { atEachShard } from './shards/each-shard.js';
 import type { Answer, CliCall, Flags, Subcommand, SubcommandOption } from './subcommand.js';
@@ -53,12 +54,6 @@ async function listFeeds(session: CliSession): Promise<Answer> {
   ]);
   const heading = ['STREAM', ' DB', 'PREFIX', 'EVENTS', ' VALUES', ' SIZE', ' LENGTH', ' SEQ'];
   return { lines: table(heading, rows), data: { feeds } };
-}
-
-function fieldsOf(items: readonly unknown[]): Record<string, unknown> {
-  const fields: Record<string, unknown> = {};
-  for (let at = 0; at < items.length; at += 2) fields[String(items[at])] = items[at + 1];
-  return fields;
 }
 
 async function createFeed({ session, args: [stream = ''], given }: CliCall): Promise<Answer> {

@@ -12,15 +12,6 @@ const SHARDED_TARGET_ERROR =
   'an import needs an unsharded target: remove all shards but one with ' +
   '"shards drain" and "shards remove", and add them again afterwards';
 
-interface ImportFlags {
-  readonly from?: string;
-  readonly sentinelMaster?: string;
-  readonly cutOver?: boolean;
-  readonly scan?: boolean;
-  readonly users?: boolean;
-  readonly cancel?: boolean;
-}
-
 export const IMPORT_SUBCOMMAND: Subcommand = {
   name: 'import',
   help: 'migrate a running Redis or Valkey server, or a Redis Cluster',
@@ -33,16 +24,10 @@ export const IMPORT_SUBCOMMAND: Subcommand = {
     { flags: '--cancel', help: 'cancel an import and delete what it has copied' },
   ],
   async run({ session, given }) {
-    const {
-      from,
-      sentinelMaster,
-      cutOver = false,
-      cancel = false,
-      scan = false,
-      users = false,
-    } = given as ImportFlags;
+    const { from = '', sentinelMaster } = given as Partial<Record<string, string>>;
+    const scan = given.scan === true;
     const { ImportTarget } = await import('../import/target.js');
-    if (cancel) {
+    if (given.cancel === true) {
       await new ImportTarget(session).cancel();
       return { lines: ['cancelled'], data: { cancelled: true } };
     }
@@ -50,15 +35,15 @@ export const IMPORT_SUBCOMMAND: Subcommand = {
       throw new CliError(SHARDED_TARGET_ERROR);
     const { runImport } = await import('../import/run.js');
     const { Source } = await import('../import/source.js');
-    const [hosts, access] = parseSourceUrl(from ?? '', session);
+    const [hosts, access] = parseSourceUrl(from, session);
     const at =
       sentinelMaster === undefined
         ? hosts[0]!
         : await Source.masterOf(hosts, access, sentinelMaster);
-    let mayCutOver = cutOver;
+    let mayCutOver = given.cutOver === true;
     if (scan) {
       session.terminal.error('--scan does not replicate writes: all writers must be stopped.');
-    } else if (!cutOver) {
+    } else if (!mayCutOver) {
       session.terminal.error('Press Enter to cut over as soon as the target has caught up.');
       process.stdin.once('data', () => {
         mayCutOver = true;
@@ -69,7 +54,7 @@ export const IMPORT_SUBCOMMAND: Subcommand = {
       name: sentinelMaster ?? formatEndpoint(at),
       access,
       usesScan: scan,
-      copiesUsers: users,
+      copiesUsers: given.users === true,
       mayCutOver: () => mayCutOver,
     }).finally(() => process.stdin.destroy());
     const paused = scan ? '' : ` Writes were paused for ${report.pauseMs} ms.`;

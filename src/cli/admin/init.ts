@@ -9,6 +9,7 @@ import { LOCAL_BACKUPS, PROFILE_FILE, shellWord } from '../init/templates.js';
 import { BACKUP_KEY_FILE, newBackupKey, parseRecipients } from './backup-keys.js';
 import { CliError } from './errors.js';
 import type { Answer, Flags, Subcommand, SubcommandOption } from './subcommand.js';
+import { oneOf } from './values.js';
 
 /** Stages changes, and returns the lines to print. */
 type Action = (
@@ -55,7 +56,7 @@ export const INIT_SUBCOMMANDS: readonly Subcommand[] = [
       {
         flags: '--backup-credentials <source>',
         help: "environment: a key in etc/backup.env (default); metadata: the host's EC2 instance profile or Google service account",
-        read: parseCredentialSource,
+        read: oneOf(['environment', 'metadata']),
       },
       {
         flags: '--encrypt-backups',
@@ -259,11 +260,6 @@ function splitList(words: unknown = []): string[] {
 function parseShard(text: string): number {
   if (/^[1-9]\d{0,3}$/.test(text)) return Number(text);
   throw new InvalidArgumentError('expected a number from 1 to 9999');
-}
-
-function parseCredentialSource(text: string): string {
-  if (text === 'environment' || text === 'metadata') return text;
-  throw new InvalidArgumentError('expected environment or metadata');
 }
 
 function parseBackupTarget(text: string): string {

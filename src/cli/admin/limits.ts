@@ -1,6 +1,5 @@
 // Subcommands that show and reset what a client, user or key has used of a rate limit.
 
-import { InvalidArgumentError } from 'commander';
 import type { LimitUsage } from '../../base/limit-usage.js';
 import { countText, pluralize } from '../../base/quantities.js';
 import {
@@ -13,13 +12,14 @@ import { CliError } from './errors.js';
 import { mailKeyPrefix, NAMESPACE } from './mail-nodes.js';
 import type { Answer, Subcommand, SubcommandOption } from './subcommand.js';
 import { table } from './table.js';
+import { oneOf } from './values.js';
 
 const OPTIONS: readonly SubcommandOption[] = [
   { flags: '--by <name>', help: 'only the limits that count by this, such as user' },
   {
     flags: '--source <source>',
     help: 'only mail limits (mail) or a RateLimiter (app)',
-    read: readSource,
+    read: oneOf(['mail', 'app']),
   },
   {
     flags: '--prefix <text>',
@@ -55,11 +55,6 @@ export const LIMIT_SUBCOMMANDS: readonly Subcommand[] = [
     }),
   },
 ];
-
-function readSource(text: string): string {
-  if (text === 'mail' || text === 'app') return text;
-  throw new InvalidArgumentError('expected mail or app');
-}
 
 function queryOf([name = '', key = '']: readonly string[], given: Partial<UsageQuery>): UsageQuery {
   return { ...given, name, key, namespace: mailKeyPrefix(given) };

@@ -1,26 +1,20 @@
 // The options that select messages, in the queue and in the history.
 
-import { InvalidArgumentError } from 'commander';
-import { InvalidValue } from '../../config/problem.js';
 import { NO_LOGIN, parseLoginScope } from '../../mail/address/login-scope.js';
 import { parseAddressFilter } from '../../mail/history/message-filter.js';
 import type { SubcommandOption } from './subcommand.js';
+import { checkedBy } from './values.js';
 
 export const LOGIN_FILTER: SubcommandOption = {
   flags: '--login <name>',
   help: `filter by SMTP login; ${NO_LOGIN} for mail without a login`,
-  read: (text) => valid(parseLoginScope(text)),
+  read: checkedBy(parseLoginScope),
 };
 
-const readAddress = (text: string): string => valid(parseAddressFilter(text));
+const readAddress = checkedBy(parseAddressFilter);
 
 export const MESSAGE_FILTER_OPTIONS: readonly SubcommandOption[] = [
   { flags: '--from <address>', help: 'filter by sender address or domain', read: readAddress },
   { flags: '--to <address>', help: 'filter by recipient address or domain', read: readAddress },
   LOGIN_FILTER,
 ];
-
-function valid(value: string | InvalidValue): string {
-  if (value instanceof InvalidValue) throw new InvalidArgumentError(value.what);
-  return value;
-}

@@ -1,13 +1,12 @@
 // Subcommands that list and change the members of a cluster.
 
 import { parseInfo } from '../../base/info-reply.js';
-import { peerFields } from '../../diagnostics/cluster-view.js';
 import { systemClock } from '../../platform/clock.js';
 import { pause } from '../../platform/deadline.js';
 import { formatReply } from './data.js';
 import { CliError } from './errors.js';
 import { RECOVER_SUBCOMMAND } from './recover.js';
-import type { CliSession } from './session.js';
+import { recordsOf } from './replies.js';
 import { SET_PEERS_SUBCOMMAND } from './set-peers.js';
 import type { Answer, CliCall, Flags, Subcommand } from './subcommand.js';
 
@@ -76,12 +75,8 @@ function raftAction(name: string, syntax: string, help: string): Subcommand {
 }
 
 async function listPeers({ session }: CliCall): Promise<Answer> {
-  const lines = await peerLines(session);
-  return { lines, data: lines.map(peerFields) };
-}
-
-async function peerLines(session: CliSession): Promise<string[]> {
-  return ((await session.ask(['RAFT.LISTPEERS'])) as readonly unknown[]).map(String);
+  const reply = (await session.ask(['RAFT.LISTPEERS'])) as readonly unknown[];
+  return { lines: reply.map(String), data: recordsOf(reply) };
 }
 
 async function showOrSetFactor({ session, args }: CliCall): Promise<Answer> {
@@ -109,7 +104,7 @@ async function addPeer({ session, args, given }: CliCall): Promise<Answer> {
   const answer = formatReply(await session.ask(['RAFT.ADDPEER', ...args, ...role]));
   if (given.wait !== true) return answer;
   for (let before = ''; ; ) {
-    const peers = (await peerLines(session)).map(peerFields);
+    const peers = recordsOf(await session.ask(['RAFT.LISTPEERS']));
     const peer = peers.find(({ id }) => id === args[0]);
     if (peer === undefined) throw new CliError(`${args[0]} is no longer a member`);
     if (peer.role !== 'learner') return { lines: [`${args[0]} is a voter`], data: 'OK' };

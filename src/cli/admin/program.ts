@@ -24,7 +24,7 @@ import { DASHBOARD_SUBCOMMAND } from './dashboard.js';
 import { DATA_SUBCOMMANDS } from './data.js';
 import { DEPLOY_SUBCOMMAND } from './deploy.js';
 import { DOCTOR_SUBCOMMAND } from './doctor.js';
-import { CliError, UnreachableError } from './errors.js';
+import { CliError, UnreachableError, withCliError } from './errors.js';
 import { EVENTS_SUBCOMMAND } from './events.js';
 import { FEED_SUBCOMMANDS } from './feeds.js';
 import { IMPORT_SUBCOMMAND } from './import.js';
@@ -152,7 +152,6 @@ export async function runCli(args: readonly string[], terminal: Terminal): Promi
     .addOption(new Option('-p, --port <port>', 'client port (default: 6379)').argParser(parsePort))
     .version(`helios-cli ${packageVersion()}`, '-v, --version', 'print the version')
     .exitOverride()
-    .showSuggestionAfterError()
     .configureHelp({ minWidthToWrap: 20 })
     .addHelpText('after', HELP_FOOTER)
     .configureOutput({
@@ -342,12 +341,11 @@ function withDefaultPort(text: string, port: number): string {
 
 function tlsOptions({ cacert, cert, key, insecure }: GlobalFlags): ConnectionOptions {
   const files = Object.entries({ ca: cacert, cert, key }).filter(([, file]) => file !== undefined);
-  try {
-    const read = files.map(([name, file]) => [name, asciiText(readFileSync(file!))] as const);
-    return { ...Object.fromEntries(read), rejectUnauthorized: insecure !== true };
-  } catch (error) {
-    throw new CliError((error as Error).message);
-  }
+  const read = files.map(([name, file]) => [
+    name,
+    withCliError(() => asciiText(readFileSync(file!))),
+  ]);
+  return { ...Object.fromEntries(read), rejectUnauthorized: insecure !== true };
 }
 
 function parsePort(text: string): number {

@@ -3,7 +3,7 @@
 
 import { restoreCommand, SET_ASIDE_RUNBOOK } from '../../base/set-aside-log.js';
 import { hasLog, isAsNewAs, newestSetAsideLog } from '../../diagnostics/set-aside-advice.js';
-import { ClusterWatch } from './cluster-watch.js';
+import { lookAtMembers } from './cluster-watch.js';
 import { formatReply } from './data.js';
 import { CliError } from './errors.js';
 import type { CliSession } from './session.js';
@@ -23,10 +23,8 @@ export const RECOVER_SUBCOMMAND: Subcommand = {
 
 async function refuseNewerSetAsideLog(session: CliSession, id: string): Promise<void> {
   await session.connected();
-  const watch = new ClusterWatch(session, ['raft']);
   // A user may be allowed to recover a node without listing its peers.
-  const view = await watch.look().catch(() => null);
-  watch.close();
+  const view = await lookAtMembers(session, ['raft']).catch(() => null);
   if (view === null || view.leader) return;
   const survivor = view.members.find((member) => member.id === id);
   const log = newestSetAsideLog(view);

@@ -5,9 +5,10 @@ import { InvalidValue } from '../../config/problem.js';
 import type { MemberView } from '../../diagnostics/cluster-view.js';
 import type { CopiedSegment, CopyMetadata, DataCopy } from '../../store/backup/copy.js';
 import type { LogPosition } from '../../store/backup/moment.js';
-import { ClusterWatch } from './cluster-watch.js';
+import { lookAtMembers } from './cluster-watch.js';
 import { CliError } from './errors.js';
 import { NodeClient } from './node-client.js';
+import { fieldsOf } from './replies.js';
 import type { CliSession } from './session.js';
 
 const CONNECT_TIMEOUT_MS = 5_000;
@@ -25,8 +26,8 @@ export interface RemoteCopy extends DataCopy {
 
 /** Starts a copy, from a follower if one is reachable. */
 export async function remoteCopy(session: CliSession): Promise<RemoteCopy> {
-  const watch = new ClusterWatch(session, ['server', 'persistence', 'replication', 'raft']);
-  const { members, leader } = await watch.look().finally(() => watch.close());
+  const sections = ['server', 'persistence', 'replication', 'raft'];
+  const { members, leader } = await lookAtMembers(session, sections);
   // A disconnected member may be stale, or hold the data of another cluster or timeline.
   const [member] = members
     .filter(({ info, isConnected }) => info !== null && isConnected)
@@ -65,16 +66,10 @@ type BeginReply = CopyMetadata & { readonly current: number };
 
 async function beginBackup(client: NodeClient, wait: () => void): Promise<BeginReply> {
   for (;;) {
-    const reply = (await client.ask(['BACKUP', 'BEGIN'])) as readonly unknown[] | null;
-    if (reply !== null) return pairsToObject(reply) as unknown as BeginReply;
+    const reply = await client.ask(['BACKUP', 'BEGIN']);
+    if (reply !== null) return fieldsOf(reply) as unknown as BeginReply;
     wait();
   }
-}
-
-function pairsToObject(pairs: readonly unknown[]): Record<string, unknown> {
-  const fields: Record<string, unknown> = {};
-  for (let at = 0; at < pairs.length; at += 2) fields[String(pairs[at])] = pairs[at + 1];
-  return fields;
 }
 
 function streamingCopy(client: NodeClient, { current: _, ...facts }: BeginReply): DataCopy {

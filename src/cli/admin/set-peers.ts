@@ -10,7 +10,7 @@ import { InvalidValue } from '../../config/problem.js';
 import { infoOf, type StoreView } from '../../diagnostics/cluster-view.js';
 import { systemClock } from '../../platform/clock.js';
 import { pause } from '../../platform/deadline.js';
-import { ClusterWatch } from './cluster-watch.js';
+import { lookAtMembers } from './cluster-watch.js';
 import { CliError } from './errors.js';
 import type { NodeAddress } from './node-client.js';
 import type { CliSession } from './session.js';
@@ -102,9 +102,8 @@ export class MembershipChange {
   /** Makes one change. Returns the members if none is needed, and rejects if none is possible. */
   async #step(): Promise<string[] | null> {
     const member = await this.#connect();
-    const watch = new ClusterWatch(member);
     try {
-      const view = await watch.look();
+      const view = await lookAtMembers(member);
       this.#checkView(view);
       const step = nextMembershipStep(view, this.#goal);
       switch (step.do) {
@@ -125,7 +124,6 @@ export class MembershipChange {
           return null;
       }
     } finally {
-      watch.close();
       member.close();
     }
   }

@@ -17,7 +17,7 @@ import {
 } from '../../diagnostics/failures.js';
 import { stateOf } from '../../diagnostics/member-views.js';
 import { allFindings } from './all-findings.js';
-import { ClusterWatch } from './cluster-watch.js';
+import { lookAtMembers } from './cluster-watch.js';
 import { mailKeyPrefix, NAMESPACE } from './mail-nodes.js';
 import type { CliSession } from './session.js';
 import { atEachShard } from './shards/each-shard.js';
@@ -51,40 +51,35 @@ function runStatus({ session, given }: CliCall): Promise<Answer> {
 }
 
 async function showShard(session: CliSession, namespace: string | null): Promise<Answer> {
-  const watch = new ClusterWatch(session);
-  try {
-    const view = await watch.look();
-    const findings = await allFindings(session, view, namespace);
-    const flagged = new Set(findings.map(({ member }) => member));
-    const isPlaced = view.members.some(hasPlacement);
-    const hasConditions = view.members.some((member) => conditionsOf(member).length > 0);
-    const heading = [
-      ...HEADING,
-      ...(isPlaced ? ['ZONE', ' PRIORITY', 'ROLE'] : []),
-      ...(hasConditions ? ['CONDITIONS'] : []),
-    ];
-    const rows = view.members.map((member) => {
-      const { id, lagSeconds, zone, priority, wantedRole } = member;
-      const lag = lagSeconds === null ? '-' : `${lagSeconds.toFixed(1)} s`;
-      const placement = isPlaced ? [zone || '-', String(priority), wantedRole] : [];
-      const conditions = hasConditions ? [conditionsOf(member).join()] : [];
-      return [flagged.has(id) ? '!' : '', ...memberRow(member), lag, ...placement, ...conditions];
-    });
-    const notes = findings.map(({ member, what }) => `! ${member}${member && ': '}${what}`);
-    const advice = ['', ...notes, '', 'Run "helios-cli doctor" for suggested fixes.'];
-    const lines = [
-      summary(view),
-      '',
-      ...table(heading, rows),
-      ...dataSizeLines(view),
-      ...(notes.length > 0 ? advice : []),
-    ];
-    const members = view.members.map(memberJson);
-    const asked = session.isJson ? await readRaftStatus(session) : {};
-    return { lines, data: { ...asked, leader: view.leader, members, findings } };
-  } finally {
-    watch.close();
-  }
+  const view = await lookAtMembers(session);
+  const findings = await allFindings(session, view, namespace);
+  const flagged = new Set(findings.map(({ member }) => member));
+  const isPlaced = view.members.some(hasPlacement);
+  const hasConditions = view.members.some((member) => conditionsOf(member).length > 0);
+  const heading = [
+    ...HEADING,
+    ...(isPlaced ? ['ZONE', ' PRIORITY', 'ROLE'] : []),
+    ...(hasConditions ? ['CONDITIONS'] : []),
+  ];
+  const rows = view.members.map((member) => {
+    const { id, lagSeconds, zone, priority, wantedRole } = member;
+    const lag = lagSeconds === null ? '-' : `${lagSeconds.toFixed(1)} s`;
+    const placement = isPlaced ? [zone || '-', String(priority), wantedRole] : [];
+    const conditions = hasConditions ? [conditionsOf(member).join()] : [];
+    return [flagged.has(id) ? '!' : '', ...memberRow(member), lag, ...placement, ...conditions];
+  });
+  const notes = findings.map(({ member, what }) => `! ${member}${member && ': '}${what}`);
+  const advice = ['', ...notes, '', 'Run "helios-cli doctor" for suggested fixes.'];
+  const lines = [
+    summary(view),
+    '',
+    ...table(heading, rows),
+    ...dataSizeLines(view),
+    ...(notes.length > 0 ? advice : []),
+  ];
+  const members = view.members.map(memberJson);
+  const asked = session.isJson ? await readRaftStatus(session) : {};
+  return { lines, data: { ...asked, leader: view.leader, members, findings } };
 }
 
 /** The limit is the lower of maxmemory and the hard limit. */

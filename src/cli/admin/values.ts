@@ -2,6 +2,7 @@
 
 import { InvalidArgumentError } from 'commander';
 import { parseDuration } from '../../config/duration.js';
+import { InvalidValue } from '../../config/problem.js';
 
 export function wholeNumber(text: string): number {
   const value = Number(text);
@@ -25,5 +26,22 @@ export function wordListParser<const T extends string>(
     const wrong = words.find((word) => !(known as readonly string[]).includes(word));
     if (wrong === undefined) return words as unknown as readonly T[];
     throw new InvalidArgumentError(`"${wrong}" is not one of ${known.join(', ')}`);
+  };
+}
+
+/** Creates a parser for one of the known words. */
+export function oneOf(known: readonly string[]): (text: string) => string {
+  return (text) => {
+    if (known.includes(text)) return text;
+    throw new InvalidArgumentError(`expected ${known.join(known.length === 2 ? ' or ' : ', ')}`);
+  };
+}
+
+/** Adapts a parser that returns its errors. */
+export function checkedBy<T>(parse: (text: string) => T | InvalidValue): (text: string) => T {
+  return (text) => {
+    const value = parse(text);
+    if (value instanceof InvalidValue) throw new InvalidArgumentError(value.what);
+    return value;
   };
 }

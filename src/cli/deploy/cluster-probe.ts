@@ -10,8 +10,8 @@ import { formatEndpoint } from '../../config/endpoint.js';
 import { type InfoFields, infoOf, type StoreView } from '../../diagnostics/cluster-view.js';
 import { mailSettings } from '../../mail/settings/settings.js';
 import { atlasSettings } from '../../store/settings/atlas-settings.js';
-import { ClusterWatch } from '../admin/cluster-watch.js';
-import { CliError } from '../admin/errors.js';
+import { lookAtMembers } from '../admin/cluster-watch.js';
+import { CliError, withCliError } from '../admin/errors.js';
 import type { NodeAddress } from '../admin/node-client.js';
 import type { ClientProfile } from '../admin/profile.js';
 import { CliSession } from '../admin/session.js';
@@ -51,12 +51,9 @@ export class ClusterProbe {
     this.#profile = profile;
     this.#mailNamespaces = mailNamespacesOf(folders);
     const { cacert: ca, cert, key } = profile.files;
-    try {
-      for (const [name, file] of Object.entries({ ca, cert, key })) {
-        if (file !== undefined) this.#pems[name as keyof PemTexts] = asciiText(readFileSync(file));
-      }
-    } catch (error) {
-      throw new CliError(reasonOf(error));
+    for (const [name, file] of Object.entries({ ca, cert, key })) {
+      if (file !== undefined)
+        this.#pems[name as keyof PemTexts] = asciiText(withCliError(() => readFileSync(file)));
     }
     for (const node of folders) this.addAddress(node, node.settings);
   }
@@ -103,10 +100,7 @@ export class ClusterProbe {
 
   /** The members as `node` sees them. Returns the reason instead if it does not answer. */
   view(node: NodeFolder | null): Promise<StoreView | string> {
-    return this.use(node, (session) => {
-      const watch = new ClusterWatch(session);
-      return watch.look().finally(() => watch.close());
-    }).catch(reasonOf);
+    return this.use(node, lookAtMembers).catch(reasonOf);
   }
 
   /** True if any store node serves clients. */

@@ -8,6 +8,7 @@ import { mailSettings } from '../../mail/settings/settings.js';
 import { atlasSettings } from '../../store/settings/atlas-settings.js';
 import { grpcEndpointOf } from '../../store/settings/grpc-address.js';
 import { CliError } from '../admin/errors.js';
+import { raftAddressOf } from '../init/node-config.js';
 import type { HostLink } from './host-link.js';
 import type { LockedHost } from './locks.js';
 import type { NodeFolder } from './node-folder.js';
@@ -105,7 +106,7 @@ function newRoutesOf(source: NetworkNode, nodes: readonly NetworkNode[]): Route[
   return nodes
     .filter((target) => target.isStore && target !== source)
     .flatMap((target) => {
-      const addressOf = arePeers(source, target) ? raftAddressOf : clientAddressOf;
+      const addressOf = arePeers(source, target) ? peerAddressOf : clientAddressOf;
       const route = routeTo(target, addressOf);
       if (!source.isStore && !connectsDirectly(source, route.address)) return [];
       return isNew || hasMoved(target, addressOf) ? [route] : [];
@@ -129,13 +130,10 @@ function hasMoved({ host, installed, settings }: NetworkNode, addressOf: Address
   return !installed.map(textOf).includes(textOf(settings));
 }
 
-const raftAddressOf: AddressReader = (host, settings) => {
-  const { port } = settings.value(atlasSettings.raftAddr);
-  const id = settings.value(atlasSettings.raftNodeId);
-  const listed = settings.given(atlasSettings.raftPeers)?.find((peer) => peer.id === id);
-  const address = settings.given(atlasSettings.raftAdvertiseAddr) ?? listed?.address;
-  return { address: address ?? { host, port }, port };
-};
+const peerAddressOf: AddressReader = (host, settings) => ({
+  address: raftAddressOf(settings, host),
+  port: settings.value(atlasSettings.raftAddr).port,
+});
 
 const clientAddressOf: AddressReader = (host, settings) => {
   const port = settings.value(atlasSettings.tlsPort) || settings.value(atlasSettings.listen).port;

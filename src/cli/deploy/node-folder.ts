@@ -6,9 +6,9 @@ import { reasonOf } from '../../base/errors.js';
 import { mailSettings } from '../../mail/settings/settings.js';
 import { atlasSettings } from '../../store/settings/atlas-settings.js';
 import { CliError } from '../admin/errors.js';
-import { Deployment, type NodeLogin } from '../init/deployment.js';
+import { Deployment } from '../init/deployment.js';
 import type { DeploymentDirectory } from '../init/directory.js';
-import { isStoreNode } from '../init/inventory.js';
+import { type InventoryNode, isStoreNode } from '../init/inventory.js';
 import { mailConfig, storeConfig } from '../init/templates.js';
 import { NodeSettings } from './node-settings.js';
 import {
@@ -25,7 +25,7 @@ import { backupDirectoryDropIn, directiveValues, parseEnvironment, startDropIn }
 
 const BUCKET_ENVIRONMENT_FILE = `${CONFIG_DIRECTORY}/backup.env`;
 
-export interface NodeFolder extends NodeLogin, Omit<DesiredNode, 'release'> {
+export interface NodeFolder extends InventoryNode, Omit<DesiredNode, 'release'> {
   readonly isStore: boolean;
   readonly settings: NodeSettings;
   /** A directory on the host, or a bucket. Empty without scheduled backups. */
@@ -61,7 +61,7 @@ export function readLeavingFolders(directory: DeploymentDirectory): NodeFolder[]
   });
 }
 
-function readWithId(directory: DeploymentDirectory, node: NodeLogin): NodeFolder {
+function readWithId(directory: DeploymentDirectory, node: InventoryNode): NodeFolder {
   try {
     return readNodeFolder(directory, node);
   } catch (error) {
@@ -73,7 +73,7 @@ export function bucketVariables({ files }: Pick<NodeFolder, 'files'>): Record<st
   return parseEnvironment(textIn(files, BUCKET_ENVIRONMENT_FILE));
 }
 
-function readNodeFolder(directory: DeploymentDirectory, node: NodeLogin): NodeFolder {
+function readNodeFolder(directory: DeploymentDirectory, node: InventoryNode): NodeFolder {
   const isStore = isStoreNode(node);
   const service = isStore ? 'helios-atlasd' : 'helios-smtp';
   const unit = `${UNIT_DIRECTORY}/${service}.service`;

@@ -207,10 +207,5 @@ function contentsOf(folders: readonly NodeFolder[]): string {
 
 function readHistory(directory: DeploymentDirectory): Revision[] {
   if (!directory.has(REVISIONS_FILE)) return [];
-  const text = directory.read(REVISIONS_FILE);
-  try {
-    return historySchema.parse(JSON.parse(text));
-  } catch {
-    throw new CliError(`${directory.path}/${REVISIONS_FILE} is damaged; restore or delete it`);
-  }
+  return directory.readJson(REVISIONS_FILE, historySchema, 'restore or delete it');
 }

@@ -33,13 +33,9 @@ import {
   type UserPasswords,
 } from './templates.js';
 
-export { PROFILE_FILE };
-
 export interface DeploymentAdditions extends NewHosts {
   readonly clients: readonly string[];
 }
-
-export type NodeLogin = InventoryNode;
 
 /** Lists the nodes that have received the new passwords of a rotation. */
 const ROTATION_FILE = 'private/rotation-deployed';
@@ -56,15 +52,6 @@ const stateSchema = z.object({
   nextPasswords: passwordsSchema.nullable(),
 });
 type State = z.infer<typeof stateSchema>;
-
-function readState(directory: DeploymentDirectory): State {
-  const text = directory.read(STATE_FILE);
-  try {
-    return stateSchema.parse(JSON.parse(text));
-  } catch {
-    throw new CliError(`${directory.path}/${STATE_FILE} is damaged; restore it from a copy`);
-  }
-}
 
 /** Methods only stage their changes; the caller commits the directory. They throw CliError. */
 export class Deployment {
@@ -114,7 +101,7 @@ export class Deployment {
     if (!directory.has(STATE_FILE)) {
       throw new CliError(`${directory.path} was not written by "helios-cli init"; check --dir`);
     }
-    const state = readState(directory);
+    const state = directory.readJson(STATE_FILE, stateSchema);
     stageMigration(directory, state.folders);
     return new Deployment(directory, state);
   }
@@ -123,7 +110,7 @@ export class Deployment {
    * The store nodes, then the mail nodes, without the skipped ones. Throws if their files lag
    * behind the inventory.
    */
-  get logins(): NodeLogin[] {
+  get logins(): InventoryNode[] {
     const { nodes } = this.#readInventory();
     const placeOf = ({ id, host, role, shard }: InventoryNode) => [id, host, role, shard].join();
     const places = (some: readonly InventoryNode[]): string => some.map(placeOf).sort().join();
@@ -148,7 +135,7 @@ export class Deployment {
   }
 
   /** The nodes that have left the inventory, and that no deployment has retired yet. */
-  get leaving(): NodeLogin[] {
+  get leaving(): InventoryNode[] {
     return this.#recorded('leaving');
   }
 
@@ -301,7 +288,7 @@ export class Deployment {
     return isNew ? new Inventory() : new Inventory(this.#directory.read(INVENTORY_FILE));
   }
 
-  #recorded(wanted: NodeRecord['state']): NodeLogin[] {
+  #recorded(wanted: NodeRecord['state']): InventoryNode[] {
     return this.records.filter(({ state }) => state === wanted);
   }
 

@@ -11,8 +11,8 @@ import {
   writeFileSync,
 } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { reasonOf } from '../../base/errors.js';
-import { CliError } from '../admin/errors.js';
+import type { z } from 'zod';
+import { CliError, withCliError } from '../admin/errors.js';
 
 export const STATE_FILE = 'private/state.json';
 
@@ -36,6 +36,16 @@ export class DeploymentDirectory {
 
   read(name: string): string {
     return this.readBytes(name).toString();
+  }
+
+  /** `advice` says what to do about a damaged file. */
+  readJson<T>(name: string, schema: z.ZodType<T>, advice = 'restore it from a copy'): T {
+    const text = this.read(name);
+    try {
+      return schema.parse(JSON.parse(text));
+    } catch {
+      throw new CliError(`${this.path}/${name} is damaged; ${advice}`);
+    }
   }
 
   readBytes(name: string): Buffer {
@@ -85,13 +95,5 @@ export class DeploymentDirectory {
     this.#staged.clear();
     this.#removals.clear();
     return names;
-  }
-}
-
-function withCliError<T>(access: () => T): T {
-  try {
-    return access();
-  } catch (error) {
-    throw new CliError(reasonOf(error));
   }
 }

@@ -2,7 +2,6 @@
 // from the inventory tells which files must change, and which nodes `deploy` must remove.
 
 import { z } from 'zod';
-import { CliError } from '../admin/errors.js';
 import type { DeploymentDirectory } from './directory.js';
 import { type InventoryNode, NODE_ROLES } from './inventory.js';
 
@@ -29,12 +28,7 @@ const recordsSchema = z.array(
 
 /** Throws CliError. */
 export function readNodeRecords(directory: DeploymentDirectory): NodeRecord[] {
-  const text = directory.read(RECORDS_FILE);
-  try {
-    return recordsSchema.parse(JSON.parse(text));
-  } catch {
-    throw new CliError(`${directory.path}/${RECORDS_FILE} is damaged; restore it from a copy`);
-  }
+  return directory.readJson(RECORDS_FILE, recordsSchema);
 }
 
 export function stageNodeRecords(

@@ -3,7 +3,6 @@
 import { OperationalError } from '../../base/errors.js';
 import { bytesText, pluralize } from '../../base/quantities.js';
 import { isoTime } from '../../platform/iso-time.js';
-import { systemPlatform } from '../../platform/platform.js';
 import {
   type BackupCatalogue,
   backupsByCluster,
@@ -18,9 +17,9 @@ import type { BackupTarget } from '../../store/backup/target.js';
 import { survivingHistory } from '../../store/backup/timelines.js';
 import type { Keyspace } from '../../store/keyspace/keyspace.js';
 import { withRestoredData } from '../../store/replica/boot/restore.js';
-import { allCommands } from '../../store/server/commands/registry.js';
 import { isBookkeepingKey } from './bookkeeping-keys.js';
-import { type Warn, warningLogger } from './messages.js';
+import { loaderOptions } from './loader-options.js';
+import type { Warn } from './messages.js';
 
 /** A larger backup is not loaded just to count its keys. */
 const COUNTED_BYTES_MAX = 16 * 2 ** 20;
@@ -92,10 +91,7 @@ async function countKeys(
     cluster: backup.about.cluster,
     moment,
     env: () => undefined,
-    commands: allCommands,
-    platform: systemPlatform,
-    logger: warningLogger(() => {}),
-    skipEntry: [],
+    ...loaderOptions(() => {}),
   };
   try {
     return await withRestoredData(source, async ({ keyspace }) =>

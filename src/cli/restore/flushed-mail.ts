@@ -16,15 +16,12 @@ import {
 } from '../../mail/lists/flush-markers.js';
 import { BODY_QUEUE, MESSAGE_QUEUE, QueueLayout } from '../../mail/queue-layout.js';
 import { isoTime } from '../../platform/iso-time.js';
-import { systemPlatform } from '../../platform/platform.js';
 import { hasBackups } from '../../store/backup/catalogue.js';
 import { isWithin, type RestorePoint } from '../../store/backup/moment.js';
 import { isBucket } from '../../store/backup/open-target.js';
 import type { BackupTarget } from '../../store/backup/target.js';
 import type { Database } from '../../store/keyspace/database.js';
 import { HashValue } from '../../store/keyspace/hash.js';
-import { withRestoredData } from '../../store/replica/boot/restore.js';
-import { allCommands } from '../../store/server/commands/registry.js';
 import { CliError } from '../admin/errors.js';
 import type { CliSession } from '../admin/session.js';
 import type { Answer } from '../admin/subcommand.js';
@@ -32,10 +29,11 @@ import { keyLog } from './key-log.js';
 import { LiveCluster } from './live-cluster.js';
 import { MailListRestore } from './mail-lists.js';
 import { MailQueueRestore } from './mail-queue.js';
-import { warningLogger, withAdvice } from './messages.js';
+import { withAdvice } from './messages.js';
 import { OutdatedLists } from './outdated-lists.js';
 import { removeOutdatedMail } from './outdated-mail.js';
-import { ShardBackups } from './shard-backups.js';
+import { savedHash, savedValue } from './saved-values.js';
+import { loadEachShard, ShardBackups } from './shard-backups.js';
 
 export interface MailRecoveryRequest {
   readonly from: string;
@@ -235,7 +233,7 @@ class MailRecovery {
   /** Loads the shards one at a time, and runs and removes the `steps` that they can serve. */
   async #runSteps(steps: RecoveryStep[], moment: RestorePoint | null): Promise<void> {
     const { from, place, namespace } = this.#request;
-    const { terminal, variable: env, db } = this.#session;
+    const { terminal, db } = this.#session;
     const isStored = isBucket(from) || (await hasBackups(place));
     const notePartial = (): void => {
       this.#isPartial = true;
@@ -245,55 +243,37 @@ class MailRecovery {
     const backups = isStored
       ? await ShardBackups.find(place, moment, this.#live, terminal.error, onEarlyEnd)
       : null;
-    const logger = warningLogger((line) => terminal.error(line));
-    const source = {
-      from,
-      place,
-      moment,
-      env,
-      logger,
-      skipEntry: [],
-      commands: allCommands,
-      platform: systemPlatform,
-    };
-    let backup = backups?.next();
-    do {
-      this.#session.progress(`Loading ${backup?.title ?? from}`);
-      await withRestoredData(
-        { ...source, cluster: backup?.about.cluster },
-        async (machine, loaded) => {
-          const { slots, keyspace } = machine;
-          if (backups === null && loaded.endsEarly) notePartial();
-          if (loaded.lostTail !== undefined) terminal.error(`Warning: ${loaded.lostTail}`);
-          if (moment === null || 'time' in moment) backups?.include(slots.shardIds);
-          // Before it was added, a shard was an empty cluster that served all slots.
-          if (slots.map === null && keyspace.size === 0 && this.#live.length > 1) return;
-          const has = ([tag]: RecoveryStep): boolean =>
-            slots.map === null || slots.owns(keySlot(namespace + tag));
-          if (has(steps[0]!))
-            this.#lines.push(`Read ${loaded.from} up to ${isoTime(loaded.last.time)}.`);
-          const database = keyspace.databases[db]!;
-          const saved: SavedMarkers = {
-            field(key, name) {
-              const hash = database.peek(Buffer.from(key).toString('latin1'), 0);
-              return (hash instanceof HashValue ? hash.get(name) : null) ?? null;
-            },
-            hasScript: (sha) => machine.scripting?.cache.has(sha) ?? false,
-          };
-          while (steps[0] && has(steps[0]))
-            await steps.shift()![1](database, saved, loaded.last.time);
+    const source = { from, place, moment, skipEntry: [] };
+    const runOn: Parameters<typeof loadEachShard>[3] = async (machine, loaded) => {
+      const { slots, keyspace } = machine;
+      if (backups === null && loaded.endsEarly) notePartial();
+      if (loaded.lostTail !== undefined) terminal.error(`Warning: ${loaded.lostTail}`);
+      // Before it was added, a shard was an empty cluster that served all slots.
+      if (slots.map === null && keyspace.size === 0 && this.#live.length > 1) return;
+      const has = ([tag]: RecoveryStep): boolean =>
+        slots.map === null || slots.owns(keySlot(namespace + tag));
+      if (has(steps[0]!))
+        this.#lines.push(`Read ${loaded.from} up to ${isoTime(loaded.last.time)}.`);
+      const database = keyspace.databases[db]!;
+      const saved: SavedMarkers = {
+        field(key, name) {
+          const hash = savedValue(database, key);
+          return (hash instanceof HashValue ? hash.get(name) : null) ?? null;
         },
-      );
-      backup = backups?.next();
-    } while (backup !== undefined && steps.length > 0);
+        hasScript: (sha) => machine.scripting?.cache.has(sha) ?? false,
+      };
+      while (steps[0] && has(steps[0])) await steps.shift()![1](database, saved, loaded.last.time);
+    };
+    await loadEachShard(this.#session, source, backups, runOn, () => steps.length === 0);
   }
 
   async #mergeLists(backup: Database, before: SavedMarkers, markers: FlushMarkers): Promise<void> {
     const { namespace } = this.#request;
     const store = await this.#session.store();
-    const saved = (key: string): unknown => backup.peek(Buffer.from(key).toString('latin1'), 0);
     const { sealed, suppressions, states } = listKeys(namespace);
-    const keys = [sealed, suppressions, states].filter((key) => saved(key) !== undefined);
+    const keys = [sealed, suppressions, states].filter(
+      (key) => savedValue(backup, key) !== undefined,
+    );
     const lists = new MailListRestore(store, namespace, backup, false);
     const wasLost = MARKED_LISTS.some((list) => markers.wasLostIn(before, list));
     this.#hasEarlierLoss ||= wasLost;
@@ -301,10 +281,8 @@ class MailRecovery {
     if (merged === null) throw new CliError('recovering mail needs an administrator');
     this.#counts.suppressions = merged.suppressions;
 
-    const hash = saved(mailKeys(namespace).limitOverrides);
-    const erased = Array.from(hash instanceof HashValue ? hash : []).flatMap(
-      ([, text]) => parseOverride(Buffer.from(text, 'latin1').toString()) ?? [],
-    );
+    const hash = savedHash(backup, mailKeys(namespace).limitOverrides);
+    const erased = [...hash.values()].flatMap((text) => parseOverride(text) ?? []);
     const overrides = new OverrideStore(store, namespace);
     const current = new Set((await overrides.list()).map((one) => `${one.limit} ${one.target}`));
     const missing = erased.filter((one) => !current.has(`${one.limit} ${one.target}`));

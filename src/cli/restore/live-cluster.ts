@@ -8,7 +8,7 @@ import { formatEndpoint } from '../../config/endpoint.js';
 import { UnreachableError } from '../admin/errors.js';
 import { NodeClient } from '../admin/node-client.js';
 import type { CliSession } from '../admin/session.js';
-import { addressOf, ShardClients } from '../admin/shards/shard-view.js';
+import { addressOf, listShards } from '../admin/shards/shard-view.js';
 
 /** Sends a command whose arguments are Latin-1 strings of bytes. */
 export type SendCommand = (...args: readonly string[]) => Promise<unknown>;
@@ -42,7 +42,7 @@ export class LiveCluster {
   }
 
   async #readSlotMap(): Promise<void> {
-    const views = await new ShardClients(this.#session).list();
+    const views = await listShards(this.#session);
     this.#owners = [];
     this.#shards = views.map(({ members, slots }) => {
       const shard = this.#shardAt(members);

@@ -16,6 +16,7 @@ import { MESSAGE_QUEUE, QueueLayout } from '../../mail/queue-layout.js';
 import type { Database } from '../../store/keyspace/database.js';
 import { HashValue } from '../../store/keyspace/hash.js';
 import { SortedSetValue } from '../../store/keyspace/sorted-set.js';
+import { savedValue, utf8 } from './saved-values.js';
 
 interface SavedJob {
   readonly id: string;
@@ -75,13 +76,13 @@ export class MailQueueRestore {
   }
 
   async copyMessages(backup: Database, isPartial: boolean): Promise<void> {
-    const delayed = this.#valueOf(backup, this.#layout.messages.named('delayed'));
+    const delayed = savedValue(backup, this.#layout.messages.named('delayed'));
     const held = new Set(
       Array.from(delayed instanceof SortedSetValue ? delayed : []).flatMap(([id, dueAt]) =>
         dueAt >= HELD_UNTIL ? id : [],
       ),
     );
-    const failed = this.#valueOf(backup, this.#layout.key('kept-unreported'));
+    const failed = savedValue(backup, this.#layout.key('kept-unreported'));
     this.unreported = Array.from(failed instanceof SortedSetValue ? failed : [], ([id]) => id);
     let batch: SavedJob[] = [];
     const addBatch = async (): Promise<void> => {
@@ -118,9 +119,9 @@ export class MailQueueRestore {
 
   /** The jobs of a queue that have not failed. */
   *#savedJobs(backup: Database, keys: QueueKeys): Generator<SavedJob> {
-    const states = this.#valueOf(backup, keys.named('state'));
+    const states = savedValue(backup, keys.named('state'));
     for (const [id, text] of states instanceof HashValue ? states : []) {
-      const record = readState(Buffer.from(text, 'latin1').toString());
+      const record = readState(utf8(text));
       if (record === null || record.isDead) continue;
       const data = record.data ?? this.#bytesOf(backup, keys.job(id)).toString();
       if (data !== '') yield { id, group: record.job.group, payload: JSON.parse(data).payload };
@@ -128,10 +129,6 @@ export class MailQueueRestore {
   }
 
   #bytesOf(backup: Database, key: string): Buffer {
-    return Buffer.from(String(this.#valueOf(backup, key) ?? ''), 'latin1');
-  }
-
-  #valueOf(backup: Database, key: string): unknown {
-    return backup.peek(Buffer.from(key).toString('latin1'), 0);
+    return Buffer.from(String(savedValue(backup, key) ?? ''), 'latin1');
   }
 }

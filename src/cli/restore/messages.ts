@@ -1,7 +1,6 @@
 // Warnings and error messages of the subcommands that read data files offline.
 
 import { OperationalError } from '../../base/errors.js';
-import { formatText, type LogFields, type Logger } from '../../observe/logger.js';
 import { isoTime } from '../../platform/iso-time.js';
 import type { ReplayEnd } from '../../store/replica/boot/own-data.js';
 import { DamageError } from '../../store/storage/storage-errors.js';
@@ -29,14 +28,6 @@ export function checkLogEnd(
     throw new OperationalError('E_BACKUP', `${problem}. Later writes may be missing.\n${advice}`);
   }
   warn(`Warning: ${problem}. Any later writes are missing.`);
-}
-
-export function warningLogger(warn: Warn): Pick<Logger, 'warn' | 'error'> {
-  const as =
-    (label: string) =>
-    (event: string, fields: LogFields = {}) =>
-      warn(formatText(label, 'restore', event, fields));
-  return { warn: as('WARN'), error: as('ERROR') };
 }
 
 /** Replaces the advice in a DamageError, which is written for a starting node. */

@@ -11,7 +11,6 @@ import { formatSlots, keySlot, SLOTS } from '../../base/key-slot.js';
 import { countText, pluralize } from '../../base/quantities.js';
 import { type InfoFields, infoOf } from '../../diagnostics/cluster-view.js';
 import { listKeys } from '../../mail/list-keys.js';
-import { systemPlatform } from '../../platform/platform.js';
 import { hasBackups, type StoredBackup } from '../../store/backup/catalogue.js';
 import type { RestorePoint } from '../../store/backup/moment.js';
 import { isBucket } from '../../store/backup/open-target.js';
@@ -20,13 +19,12 @@ import { listFingerprint } from '../../store/commands/keys/flushed-lists.js';
 import type { Database } from '../../store/keyspace/database.js';
 import { valueBytes } from '../../store/keyspace/value.js';
 import type { Machine } from '../../store/machine/machine.js';
-import { withRestoredData } from '../../store/replica/boot/restore.js';
-import { allCommands } from '../../store/server/commands/registry.js';
 import { ProtectedKeys } from '../../store/server/eviction/protected-keys.js';
 import type { EntryMark } from '../../store/settings/entry-mark.js';
 import { runAudited } from '../admin/audit.js';
 import { CliError } from '../admin/errors.js';
 import { jobKeyPrefix } from '../admin/jobs.js';
+import { fieldsOf } from '../admin/replies.js';
 import type { CliSession } from '../admin/session.js';
 import type { Answer } from '../admin/subcommand.js';
 import { quoteKey } from '../import/large-values.js';
@@ -34,9 +32,9 @@ import { type KeyOutcome, KeyRestoreReport } from './key-report.js';
 import { LiveCluster } from './live-cluster.js';
 import { LiveQueues } from './live-queues.js';
 import { type FingerprintedList, MailListRestore } from './mail-lists.js';
-import { ACCEPT_OLDER_ADVICE, checkLogEnd, warningLogger, withAdvice } from './messages.js';
+import { ACCEPT_OLDER_ADVICE, checkLogEnd, withAdvice } from './messages.js';
 import { OutdatedLists } from './outdated-lists.js';
-import { earlyEndError, isUnchangedSince, ShardBackups } from './shard-backups.js';
+import { earlyEndError, isUnchangedSince, loadEachShard, ShardBackups } from './shard-backups.js';
 import { type RestoredKey, STAGING_PREFIX, writeKey } from './write-key.js';
 
 export interface KeyRestoreRequest {
@@ -95,10 +93,8 @@ async function liveFeedStreams(cluster: LiveCluster): Promise<ReadonlySet<string
     if (hasErrorCode(error, 'NOPERM')) return [];
     throw error;
   });
-  const fieldOf = (pairs: readonly unknown[], name: string): string =>
-    String(pairs.find((_, at) => at % 2 === 1 && pairs[at - 1] === name));
-  const feeds = lists.flat() as readonly unknown[][];
-  return new Set(feeds.map((feed) => `${fieldOf(feed, 'db')} ${fieldOf(feed, 'stream')}`));
+  const feeds = lists.flat().map(fieldsOf);
+  return new Set(feeds.map(({ db, stream }) => `${db} ${stream}`));
 }
 
 class KeyRestore {
@@ -125,34 +121,15 @@ class KeyRestore {
 
   /** `backups` is null if the source is a data directory or a file. `live` has each shard's INFO. */
   async run(backups: ShardBackups | null, live: readonly InfoFields[]): Promise<Answer> {
-    const { from, place, acceptOlder, moment, skipEntry, dryRun } = this.#request;
-    const { terminal, variable: env } = this.#session;
-    const logger = warningLogger((line) => terminal.error(line));
-    const source = {
-      from,
-      place,
-      acceptOlder,
-      moment,
-      skipEntry,
-      env,
-      logger,
-      commands: allCommands,
-      platform: systemPlatform,
-    };
-    let backup = backups?.next();
-    do {
-      this.#session.progress(`Loading ${backup?.title ?? from}`);
-      await withRestoredData({ ...source, cluster: backup?.about.cluster }, (machine, loaded) => {
-        const endsEarly =
-          loaded.endsEarly && !isUnchangedSince(loaded.last, loaded.sourceCluster, live);
-        checkLogEnd({ ...loaded, endsEarly }, acceptOlder, terminal.error);
-        this.#report.addSource(loaded.from, loaded.last);
-        // A log index means nothing in another shard.
-        if (moment === null || 'time' in moment) backups?.include(machine.slots.shardIds);
-        return this.#copyShard(machine, moment !== null && !endsEarly);
-      });
-      backup = backups?.next();
-    } while (backup !== undefined);
+    const { acceptOlder, moment, dryRun } = this.#request;
+    const { terminal } = this.#session;
+    await loadEachShard(this.#session, this.#request, backups, (machine, loaded) => {
+      const endsEarly =
+        loaded.endsEarly && !isUnchangedSince(loaded.last, loaded.sourceCluster, live);
+      checkLogEnd({ ...loaded, endsEarly }, acceptOlder, terminal.error);
+      this.#report.addSource(loaded.from, loaded.last);
+      return this.#copyShard(machine, moment !== null && !endsEarly);
+    });
     const isEmpty = this.#missingSlots.size === SLOTS && !this.#wasSharded;
     return this.#report.answer(dryRun, isEmpty ? '' : formatSlots(this.#missingSlots));
   }

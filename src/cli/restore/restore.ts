@@ -1,17 +1,16 @@
 // helios-cli restore: creates the data directory of a new cluster's first node from a backup.
 
 import { isoTime } from '../../platform/iso-time.js';
-import { systemPlatform } from '../../platform/platform.js';
 import type { Variables } from '../../store/backup/bucket.js';
 import { hasBackups } from '../../store/backup/catalogue.js';
 import type { RestorePoint } from '../../store/backup/moment.js';
 import type { BackupTarget } from '../../store/backup/target.js';
 import type { ReplayEnd } from '../../store/replica/boot/own-data.js';
 import { restoreBackup } from '../../store/replica/boot/restore.js';
-import { allCommands } from '../../store/server/commands/registry.js';
 import type { EntryMark } from '../../store/settings/entry-mark.js';
 import { chooseCluster } from './choose-cluster.js';
-import { checkLogEnd, type Warn, warningLogger, withAdvice } from './messages.js';
+import { loaderOptions } from './loader-options.js';
+import { checkLogEnd, type Warn, withAdvice } from './messages.js';
 
 export interface RestoreRequest {
   /** A backup target, single backup, data directory, appendonlydir, RDB file or redis.conf. */
@@ -70,10 +69,8 @@ export interface RestoredData {
 /** Rejects like restore(). */
 export async function restoreData(request: RestoreRequest, warn: Warn): Promise<RestoredData> {
   const checkEnd = (end: ReplayEnd): void => checkLogEnd(end, request.acceptOlder === true, warn);
-  const logger = warningLogger(warn);
-  const options = { ...request, commands: allCommands, platform: systemPlatform, logger };
   try {
-    const report = await restoreBackup({ ...options, checkEnd });
+    const report = await restoreBackup({ ...loaderOptions(warn), ...request, checkEnd });
     const { from, keys, index, time, expired, cutBytes, libraries, plain } = report;
     const taken =
       plain === null || plain.why === '' ? '' : `: ${plain.description}, since ${plain.why}`;

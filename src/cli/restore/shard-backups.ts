@@ -1,5 +1,5 @@
-// Chooses the backups from which keys are restored, in a location that shards and other clusters
-// may share.
+// Chooses and loads the backups from which keys are restored, in a location that shards and other
+// clusters may share.
 
 import { type InfoFields, numberIn } from '../../diagnostics/cluster-view.js';
 import { isoTime } from '../../platform/iso-time.js';
@@ -15,8 +15,11 @@ import type { RestorePoint, TimedIndex } from '../../store/backup/moment.js';
 import { findBackupCovering } from '../../store/backup/restorable.js';
 import type { BackupTarget } from '../../store/backup/target.js';
 import { survivingHistory } from '../../store/backup/timelines.js';
+import { type RestoreSource, withRestoredData } from '../../store/replica/boot/restore.js';
 import { CliError } from '../admin/errors.js';
+import type { CliSession } from '../admin/session.js';
 import { chooseCluster } from './choose-cluster.js';
+import { loaderOptions } from './loader-options.js';
 import { NEWER_LOG_ADVICE, type Warn } from './messages.js';
 
 export class ShardBackups {
@@ -78,6 +81,28 @@ export class ShardBackups {
     );
     return at < 0 ? undefined : this.#remaining.splice(at, 1)[0];
   }
+}
+
+/** Loads the shards one at a time. `backups` is null if the source is a data directory or a file. */
+export async function loadEachShard(
+  session: CliSession,
+  source: Pick<RestoreSource, 'from' | 'place' | 'moment' | 'acceptOlder' | 'skipEntry'>,
+  backups: ShardBackups | null,
+  use: Parameters<typeof withRestoredData<void>>[1],
+  isDone = (): boolean => false,
+): Promise<void> {
+  const options = { ...loaderOptions(session.terminal.error), ...source, env: session.variable };
+  let backup = backups?.next();
+  do {
+    session.progress(`Loading ${backup?.title ?? source.from}`);
+    await withRestoredData({ ...options, cluster: backup?.about.cluster }, (machine, loaded) => {
+      // A log index means nothing in another shard.
+      if (source.moment === null || 'time' in source.moment)
+        backups?.include(machine.slots.shardIds);
+      return use(machine, loaded);
+    });
+    backup = backups?.next();
+  } while (backup !== undefined && !isDone());
 }
 
 export function earlyEndError({ title, last }: StoredBackup, advice = ''): CliError {

@@ -3,7 +3,6 @@
 
 import { OperationalError, reasonOf } from '../../base/errors.js';
 import { isoTime } from '../../platform/iso-time.js';
-import { systemPlatform } from '../../platform/platform.js';
 import {
   backupsByCluster,
   listBackups,
@@ -13,9 +12,9 @@ import {
 import { BackupReplacedError, retryIfReplaced } from '../../store/backup/removal.js';
 import { latestStateObstacles, problemOfBackup } from '../../store/backup/restorable.js';
 import type { BackupTarget } from '../../store/backup/target.js';
-import { type LoadedBackup, loadBackup } from '../../store/replica/boot/restore.js';
-import { allCommands } from '../../store/server/commands/registry.js';
-import { type Warn, warningLogger, withAdvice } from './messages.js';
+import { loadBackup } from '../../store/replica/boot/restore.js';
+import { loaderOptions } from './loader-options.js';
+import { type Warn, withAdvice } from './messages.js';
 
 export interface VerifyResult {
   /** The backup's location, in the form that `restore` accepts. */
@@ -118,10 +117,9 @@ async function verifyOne(
     ({ about }) =>
       about.cluster === backup.about.cluster && about.timeline === backup.about.timeline,
   );
-  const options = { platform: systemPlatform, commands: allCommands, skipEntry: [] };
   try {
-    const { keys, last }: LoadedBackup = await loadBackup(
-      { ...options, logger: warningLogger(warn) },
+    const { keys, last } = await loadBackup(
+      loaderOptions(warn),
       backup,
       known.map(({ about }) => about),
     );

@@ -1,12 +1,10 @@
 // `smtp domains`: manages the DKIM keys that all mail nodes share, and checks the DNS records.
 
 import { readFileSync } from 'node:fs';
-import { InvalidArgumentError } from 'commander';
 import pLimit from 'p-limit';
 import { actionText } from '../../../base/audit-text.js';
 import { reasonOf } from '../../../base/errors.js';
 import { asciiText } from '../../../base/text-encoding.js';
-import { InvalidValue } from '../../../config/problem.js';
 import {
   addDomain,
   parseSendingDomain,
@@ -23,7 +21,7 @@ import { activateKey } from '../../../mail/lists/key-activation.js';
 import { sendingNodes } from '../../../mail/lists/sending-nodes.js';
 import { ListSummaries } from '../../../mail/lists/summaries.js';
 import { mailSettings } from '../../../mail/settings/settings.js';
-import { CliError } from '../errors.js';
+import { CliError, withCliError } from '../errors.js';
 import { NAMESPACE } from '../mail-nodes.js';
 import {
   type Answer,
@@ -34,6 +32,7 @@ import {
   type SubcommandOption,
 } from '../subcommand.js';
 import { table } from '../table.js';
+import { checkedBy, oneOf } from '../values.js';
 import { NO_SECRET, type OpenedLists, openLists, openSealed, timeText } from './list-access.js';
 
 const CONCURRENT_CHECKS = 8;
@@ -44,7 +43,7 @@ const UNAUTHENTICATED =
 const DNS_OPTION: SubcommandOption = {
   flags: '--dns <servers>',
   help: 'DNS servers to ask: address[:port],...',
-  read: parseServers,
+  read: checkedBy(mailSettings.nextHopDns.kind.parse),
 };
 
 export const DOMAIN_SUBCOMMANDS: readonly Subcommand[] = [
@@ -60,7 +59,7 @@ export const DOMAIN_SUBCOMMANDS: readonly Subcommand[] = [
     {
       flags: '--dmarc <policy>',
       help: 'print a record with this policy, without a DMARC lookup',
-      read: parsePolicy,
+      read: oneOf(DMARC_POLICIES),
     },
     DNS_OPTION,
   ]),
@@ -90,17 +89,6 @@ function change(
     run: async ({ session, args: [name = ''], given }) =>
       run(await openSealed(session, given), name, given),
   };
-}
-
-function parseServers(text: string): readonly string[] {
-  const servers = mailSettings.nextHopDns.kind.parse(text);
-  if (servers instanceof InvalidValue) throw new InvalidArgumentError(servers.what);
-  return servers;
-}
-
-function parsePolicy(text: string): string {
-  if (DMARC_POLICIES.includes(text)) return text;
-  throw new InvalidArgumentError(`expected ${DMARC_POLICIES.join(', ')}`);
 }
 
 async function readDomains({ store, namespace, sealed }: OpenedLists) {
@@ -142,11 +130,7 @@ function reportText(report: DnsReport | null): string {
 }
 
 function readKey(file: string): string {
-  try {
-    return asciiText(readFileSync(file));
-  } catch (error) {
-    throw new CliError(`cannot read the key: ${reasonOf(error)}`);
-  }
+  return withCliError(() => asciiText(readFileSync(file)), 'cannot read the key: ');
 }
 
 async function add(access: SealedAccess, name: string, given: Flags): Promise<Answer> {

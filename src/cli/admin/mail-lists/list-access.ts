@@ -1,7 +1,6 @@
 // Opens the shared mail lists for a subcommand: the store, the secret, and the nodes that follow.
 
 import { readFileSync } from 'node:fs';
-import { reasonOf } from '../../../base/errors.js';
 import { asciiText } from '../../../base/text-encoding.js';
 import { lookAtCluster } from '../../../client/coordination/cluster.js';
 import { InvalidValue } from '../../../config/problem.js';
@@ -10,7 +9,7 @@ import { FlushMarkers } from '../../../mail/lists/flush-markers.js';
 import { SealedStore } from '../../../mail/lists/sealed-store.js';
 import { listSecrets, Sealer } from '../../../mail/lists/sealing.js';
 import { systemClock } from '../../../platform/clock.js';
-import { CliError } from '../errors.js';
+import { CliError, withCliError } from '../errors.js';
 import { mailKeyPrefix } from '../mail-nodes.js';
 import type { CliSession } from '../session.js';
 import type { Flags } from '../subcommand.js';
@@ -59,11 +58,7 @@ function readSealer({ variable, listsSecretFile }: CliSession): Sealer | null {
 }
 
 function readSecretFile(file: string): string {
-  try {
-    return asciiText(readFileSync(file));
-  } catch (error) {
-    throw new CliError(`cannot read the lists secret: ${reasonOf(error)}`);
-  }
+  return withCliError(() => asciiText(readFileSync(file)), 'cannot read the lists secret: ');
 }
 
 export function timeText(ms: number | null): string {

@@ -3,7 +3,6 @@
 import { readFileSync } from 'node:fs';
 import { Document } from 'yaml';
 import { actionText } from '../../../base/audit-text.js';
-import { reasonOf } from '../../../base/errors.js';
 import { decodeText } from '../../../base/text-encoding.js';
 import type { SealedAccess } from '../../../mail/admin/list-access.js';
 import {
@@ -22,7 +21,7 @@ import {
 } from '../../../mail/lists/settings-record.js';
 import { parseSharedSettings } from '../../../mail/settings/shared-settings.js';
 import { pause } from '../../../platform/deadline.js';
-import { CliError } from '../errors.js';
+import { CliError, withCliError } from '../errors.js';
 import { NAMESPACE } from '../mail-nodes.js';
 import { type Answer, type CliCall, type Flags, STATUS, type Subcommand } from '../subcommand.js';
 import { openSealed, timeText } from './list-access.js';
@@ -93,7 +92,8 @@ async function show({ session, args: [number], given }: CliCall) {
 }
 
 async function apply({ session, args: [file = ''], given }: CliCall): Promise<Answer> {
-  const { texts, skipped } = parseSharedSettings(file, readText(file));
+  const text = withCliError(() => decodeText(readFileSync(file)), `cannot read ${file}: `);
+  const { texts, skipped } = parseSharedSettings(file, text);
   const access = await openSealed(session, given);
   if (skipped.length > 0) access.warn(`these stay in each node's own file: ${skipped.join(', ')}`);
   if (Object.keys(texts).length === 0)
@@ -179,12 +179,4 @@ function yamlLines(texts: SettingTexts): string[] {
   for (const [path, text] of Object.entries(texts))
     document.setIn(path.split('.'), text.includes('\n') ? text.split('\n') : text);
   return document.toString({ lineWidth: 0 }).trimEnd().split('\n');
-}
-
-function readText(file: string): string {
-  try {
-    return decodeText(readFileSync(file));
-  } catch (error) {
-    throw new CliError(`cannot read ${file}: ${reasonOf(error)}`);
-  }
 }

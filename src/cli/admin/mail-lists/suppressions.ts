@@ -29,7 +29,7 @@ import {
   type SubcommandOption,
 } from '../subcommand.js';
 import { table } from '../table.js';
-import { wholeNumber } from '../values.js';
+import { checkedBy, oneOf, wholeNumber } from '../values.js';
 import { openAccess, timeText } from './list-access.js';
 import {
   CSV_HEADER,
@@ -46,7 +46,7 @@ const FILTER_OPTIONS: readonly SubcommandOption[] = [
   {
     flags: '--login <login>',
     help: `only the entries of this login, of ${NO_LOGIN} or of ${EVERYBODY}`,
-    read: readLogin,
+    read: checkedBy(parseLoginScope),
   },
   {
     flags: '--since <time>',
@@ -54,13 +54,17 @@ const FILTER_OPTIONS: readonly SubcommandOption[] = [
     read: checkTime,
   },
   { flags: '--until <time>', help: 'added until then', read: checkTime },
-  { flags: '--source <source>', help: SUPPRESSION_SOURCES.join(', '), read: checkSource },
+  {
+    flags: '--source <source>',
+    help: SUPPRESSION_SOURCES.join(', '),
+    read: oneOf(SUPPRESSION_SOURCES),
+  },
   NAMESPACE,
 ];
 const FOR_LOGIN: SubcommandOption = {
   flags: '--login <login>',
   help: `refuse only the mail of this login; ${NO_LOGIN}: mail without a login`,
-  read: readLogin,
+  read: checkedBy(parseLoginScope),
 };
 const REASON: SubcommandOption = { flags: '--reason <text>', help: 'shown to refused senders' };
 
@@ -121,17 +125,6 @@ export const SUPPRESSION_SUBCOMMANDS: readonly Subcommand[] = [
 function checkTime(text: string): string {
   if (parseQueryTime(text, Date.now()) !== null) return text;
   throw new InvalidArgumentError('expected a time such as 2026-05-01T14:00, or an age such as 6h');
-}
-
-function readLogin(text: string): string {
-  const login = parseLoginScope(text);
-  if (typeof login === 'string') return login;
-  throw new InvalidArgumentError(login.what);
-}
-
-function checkSource(text: string): string {
-  if (SUPPRESSION_SOURCES.some((source) => source === text)) return text;
-  throw new InvalidArgumentError(`expected ${SUPPRESSION_SOURCES.join(', ')}`);
 }
 
 function filterOf(

@@ -12,7 +12,7 @@ import { CliError } from '../errors.js';
 import type { CliSession } from '../session.js';
 import { type Answer, type CliCall, type Flags, STATUS, type Subcommand } from '../subcommand.js';
 import { table } from '../table.js';
-import { ShardClients, shortId } from './shard-view.js';
+import { findShard, listShards, shortId } from './shard-view.js';
 
 const POLL_MS = 200;
 /** A waiting command tolerates a blocked rebalance for this long, which covers a failover. */
@@ -170,8 +170,7 @@ async function pollStatusUntil(
 
 async function moveQueue({ session, args: [queue = '', name = ''] }: CliCall): Promise<Answer> {
   const slot = slotOf(queue);
-  const clients = new ShardClients(session);
-  const shard = clients.find(await clients.list(), name).id;
+  const shard = findShard(await listShards(session), name).id;
   const hasArrived = ({ shards }: RebalanceStatus): boolean =>
     shards.some(({ id, slots }) => id === shard && parseSlots(slots)?.includes(slot) === true);
   await controlRebalancer(session, ['PIN', String(slot), shard]);

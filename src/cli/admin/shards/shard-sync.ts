@@ -8,7 +8,7 @@ import { systemClock } from '../../../platform/clock.js';
 import { pause } from '../../../platform/deadline.js';
 import type { CliSession } from '../session.js';
 import { type Answer, type Flags, STATUS } from '../subcommand.js';
-import { addressOf, type ShardClients, type ShardView } from './shard-view.js';
+import { addressOf, type ShardContext, type ShardView } from './shard-view.js';
 
 type Fields = Readonly<Record<string, string>>;
 
@@ -29,12 +29,12 @@ export function shardLogin(session: CliSession, given: Flags): readonly string[]
   return password === '' ? [] : ['AUTH', ...(username === '' ? [] : [username]), password];
 }
 
-export async function rotateSecret(
-  session: CliSession,
-  clients: ShardClients,
-  all: readonly ShardView[],
-  given: Flags,
-): Promise<Answer> {
+export async function rotateSecret({
+  session,
+  clients,
+  all,
+  given,
+}: ShardContext): Promise<Answer> {
   const command = ['GROUPS', 'ROTATESECRET', ...shardLogin(session, given)];
   const generation = Number(await session.ask(command, ROTATE_TIMEOUT_MS));
   const isDone = async (shard: ShardView): Promise<boolean> => {

@@ -5,17 +5,13 @@ import { parseInfo } from '../../../base/info-reply.js';
 import { parseSlots } from '../../../base/key-slot.js';
 import { parseEndpoint } from '../../../config/endpoint.js';
 import { InvalidValue } from '../../../config/problem.js';
-import {
-  type InfoFields,
-  infoOf,
-  keysIn,
-  numberIn,
-  peerFields,
-} from '../../../diagnostics/cluster-view.js';
+import { type InfoFields, infoOf, keysIn, numberIn } from '../../../diagnostics/cluster-view.js';
 import type { MigrationStatus } from '../../../diagnostics/slot-findings.js';
 import { CliError, UnreachableError } from '../errors.js';
 import { type CommandWords, type NodeAddress, NodeClient } from '../node-client.js';
+import { recordsOf } from '../replies.js';
 import type { CliSession } from '../session.js';
+import type { CliCall } from '../subcommand.js';
 
 export interface ShardView {
   readonly id: string;
@@ -50,9 +46,7 @@ export async function askAboutShards(
   what: 'LIST' | 'MOVES',
 ): Promise<readonly Readonly<Record<string, string>>[]> {
   try {
-    return ((await session.ask(['GROUPS', what])) as readonly unknown[])
-      .map(String)
-      .map(peerFields);
+    return recordsOf(await session.ask(['GROUPS', what]));
   } catch (error) {
     if (isUnsupported(error)) return [];
     if (hasErrorCode(error, 'NOPERM') && (await isUnsharded(session))) return [];
@@ -79,6 +73,29 @@ export function addressOf(text: string): NodeAddress {
   return at;
 }
 
+/** Lists the shards, starting with the connected shard. Empty if the cluster is unsharded. */
+export async function listShards(session: CliSession): Promise<readonly ShardView[]> {
+  return (await askAboutShards(session, 'LIST')).map((fields) => {
+    const { id = '', slots = '', members = '' } = fields;
+    return { id, slots: parseSlots(slots) ?? [], members: members.split(',') };
+  });
+}
+
+/** Finds a shard by id prefix or by a member's address. */
+export function findShard(shards: readonly ShardView[], name: string): ShardView {
+  const found = shards.filter(({ id, members }) => id.startsWith(name) || members.includes(name));
+  if (found.length === 1) return found[0]!;
+  const why = found.length === 0 ? 'there is no shard' : 'more than one shard matches';
+  throw new CliError(`${why} ${name}; "shards" lists them`);
+}
+
+/** What the handler of a `shards` subcommand receives. */
+export interface ShardContext extends CliCall {
+  readonly clients: ShardClients;
+  /** Empty if the cluster is unsharded. */
+  readonly all: readonly ShardView[];
+}
+
 export class ShardClients {
   readonly #session: CliSession;
   readonly #clients = new Map<string, NodeClient>();
@@ -87,27 +104,10 @@ export class ShardClients {
     this.#session = session;
   }
 
-  /** Lists the shards, starting with the connected shard. Empty if the cluster is unsharded. */
-  async list(): Promise<readonly ShardView[]> {
-    return (await askAboutShards(this.#session, 'LIST')).map((fields) => {
-      const { id = '', slots = '', members = '' } = fields;
-      return { id, slots: parseSlots(slots) ?? [], members: members.split(',') };
-    });
-  }
-
-  /** Finds a shard by id prefix or by a member's address. */
-  find(shards: readonly ShardView[], name: string): ShardView {
-    const found = shards.filter(({ id, members }) => id.startsWith(name) || members.includes(name));
-    if (found.length === 1) return found[0]!;
-    const why = found.length === 0 ? 'there is no shard' : 'more than one shard matches';
-    throw new CliError(`${why} ${name}; "shards" lists them`);
-  }
-
   /** Collects cross-slot command statistics from the reachable members of an unsharded cluster. */
-  async crossings(session: CliSession): Promise<readonly CrossSlotUsage[]> {
+  async crossings(): Promise<readonly CrossSlotUsage[]> {
     const found = new Map<string, CrossSlotUsage>();
-    const peers = ((await session.ask(['RAFT.LISTPEERS'])) as readonly unknown[]).map(String);
-    for (const { resp = '' } of peers.map(peerFields)) {
+    for (const { resp = '' } of recordsOf(await this.#session.ask(['RAFT.LISTPEERS']))) {
       const client = await this.#clientAt(resp).catch(() => null);
       const seen = (await client?.ask(['GROUPS', 'CROSSSLOT']).catch(() => [])) ?? [];
       for (const [name, count, ...keys] of seen as readonly (readonly unknown[])[]) {
@@ -127,8 +127,7 @@ export class ShardClients {
   /** Tells `shard` to remove the shard `id`, if it still lists that shard. */
   async forget(shard: ShardView, id: string, withinMs: number): Promise<void> {
     const client = await this.#clientForShard(shard);
-    const lines = (await client.ask(['GROUPS', 'LIST'])) as readonly unknown[];
-    const known = lines.map(String).map(peerFields);
+    const known = recordsOf(await client.ask(['GROUPS', 'LIST']));
     // Another shard may have taken over the address of a lost shard.
     if (known[0]?.id !== shard.id || !known.some((each) => each.id === id)) return;
     await client.ask(['GROUPS', 'REMOVE', id], withinMs);
@@ -136,11 +135,8 @@ export class ShardClients {
 
   /** Asks a shard for its own slots, because other shards learn of migrations with a delay. */
   async slotsOf(shard: ShardView): Promise<readonly number[]> {
-    const lines = (await this.ask(shard, ['GROUPS', 'LIST'])) as readonly unknown[];
-    const own = lines
-      .map(String)
-      .map(peerFields)
-      .find(({ self }) => self === 'yes');
+    const known = recordsOf(await this.ask(shard, ['GROUPS', 'LIST']));
+    const own = known.find(({ self }) => self === 'yes');
     if (own?.id !== shard.id) {
       throw new UnreachableError(`another shard has the address of ${shard.id.slice(0, 8)}`, false);
     }
@@ -148,8 +144,7 @@ export class ShardClients {
   }
 
   async migrationsOf(shard: ShardView): Promise<readonly MigrationStatus[]> {
-    const lines = (await this.ask(shard, ['GROUPS', 'MOVES'])) as readonly unknown[];
-    return lines.map(String).map(peerFields);
+    return recordsOf(await this.ask(shard, ['GROUPS', 'MOVES']));
   }
 
   /** Why a shard cancelled a migration by itself. Empty if an operator cancelled it. */

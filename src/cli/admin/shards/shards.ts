@@ -15,7 +15,7 @@ import { systemClock } from '../../../platform/clock.js';
 import { pause } from '../../../platform/deadline.js';
 import { CliError, UnreachableError } from '../errors.js';
 import type { CliSession } from '../session.js';
-import { type Answer, type CliCall, STATUS, type Subcommand } from '../subcommand.js';
+import { type Answer, STATUS, type Subcommand } from '../subcommand.js';
 import { table } from '../table.js';
 import { wordListParser } from '../values.js';
 import {
@@ -28,13 +28,15 @@ import {
   transferText,
 } from './rebalancer.js';
 import { rotateSecret, SHARD_USER, shardLogin, statusOf } from './shard-sync.js';
-import { ShardClients, type ShardUsage, type ShardView, shortId } from './shard-view.js';
-
-interface ShardContext extends CliCall {
-  readonly clients: ShardClients;
-  /** Empty if the cluster is unsharded. */
-  readonly all: readonly ShardView[];
-}
+import {
+  findShard,
+  listShards,
+  ShardClients,
+  type ShardContext,
+  type ShardUsage,
+  type ShardView,
+  shortId,
+} from './shard-view.js';
 
 const BALANCE_METRICS = ['slots', 'memory', 'load'] as const;
 type BalanceMetric = (typeof BALANCE_METRICS)[number];
@@ -53,7 +55,7 @@ const BACKGROUND = { flags: '--background', help: 'return without waiting for th
 const UNCONSTRAINED: PlanConstraints = { draining: [], pinned: [] };
 
 export const SHARD_SUBCOMMANDS: readonly Subcommand[] = [
-  subcommand('list', '', 'list the shards with their slots, keys and migrations', listShards),
+  subcommand('list', '', 'list the shards with their slots, keys and migrations', showShards),
   subcommand(
     'add',
     '<addr>',
@@ -90,25 +92,20 @@ export const SHARD_SUBCOMMANDS: readonly Subcommand[] = [
     { flags: '--with <addr>', help: 'a member of another restored shard (host:port)' },
     SHARD_USER,
   ]),
-  subcommand('rotate-secret', '', 'replace the secret between shards', runRotate, [SHARD_USER]),
+  subcommand('rotate-secret', '', 'replace the secret between shards', rotateSecret, [SHARD_USER]),
   ...REBALANCER_SUBCOMMANDS,
 ];
 
 /** Adds the clusters at these addresses as shards and rebalances. Skips existing shards. */
 export async function joinShards(session: CliSession, addresses: readonly string[]): Promise<void> {
-  const clients = new ShardClients(session);
-  try {
-    const before = await clients.list();
-    const known = new Set(before.flatMap(({ members }) => members));
-    const others = addresses.filter((address) => !known.has(address));
-    for (const address of others) await addShard(session, address);
-    if (others.length === 0) return;
-    if (isRebalancing(await statusIfAllowed(session))) return;
-    const { status, lines } = await runRebalancer(session, null, {});
-    if (status !== undefined) throw new CliError(lines.join('\n'));
-  } finally {
-    clients.close();
-  }
+  const before = await listShards(session);
+  const known = new Set(before.flatMap(({ members }) => members));
+  const others = addresses.filter((address) => !known.has(address));
+  for (const address of others) await addShard(session, address);
+  if (others.length === 0) return;
+  if (isRebalancing(await statusIfAllowed(session))) return;
+  const { status, lines } = await runRebalancer(session, null, {});
+  if (status !== undefined) throw new CliError(lines.join('\n'));
 }
 
 function subcommand(
@@ -121,7 +118,7 @@ function subcommand(
   const run: Subcommand['run'] = async (call) => {
     const clients = new ShardClients(call.session);
     try {
-      return await work({ ...call, clients, all: await clients.list() });
+      return await work({ ...call, clients, all: await listShards(call.session) });
     } finally {
       clients.close();
     }
@@ -129,7 +126,7 @@ function subcommand(
   return { name: `shards ${name}`, args, help, options, run };
 }
 
-async function listShards({ session, clients, all }: ShardContext): Promise<Answer> {
+async function showShards({ session, clients, all }: ShardContext): Promise<Answer> {
   if (all.length === 0) return listUnsharded(session, clients);
   const shown = await Promise.all(
     all.map(async (shard) => {
@@ -164,7 +161,7 @@ async function listUnsharded(session: CliSession, clients: ShardClients): Promis
     return { lines: [line], data: [{ slots: '', removed: true }] };
   }
   const lines = ['The cluster is not sharded.'];
-  const crossings = await clients.crossings(session);
+  const crossings = await clients.crossings();
   const data = [{ slots: `0-${SLOTS - 1}`, crossings }];
   if (crossings.length === 0) return { lines, data };
   const heading = ['COMMAND', ' COUNT', 'KEYS'];
@@ -226,7 +223,7 @@ async function addShard(session: CliSession, address: string, force = false): Pr
 
 /** Removes a drained shard from every other shard's topology. */
 async function removeShard({ clients, all, args: [name = ''] }: ShardContext): Promise<Answer> {
-  const { id, slots } = clients.find(all, name);
+  const { id, slots } = findShard(all, name);
   if (slots.length > 0) {
     const has = `${shortId(id)} has ${pluralize(slots.length, 'slot')}`;
     throw new CliError(
@@ -260,10 +257,6 @@ async function claim({ session, args, given }: ShardContext): Promise<Answer> {
       ? []
       : [`Slots ${lost} are not served because their keys are lost. ${lossAdvice(lost)}`];
   return withProblems({ lines: [line], data: { slots, lost } }, problems);
-}
-
-function runRotate({ session, clients, all, given }: ShardContext): Promise<Answer> {
-  return rotateSecret(session, clients, all, given);
 }
 
 /** Stops the rebalancer first, because it would restart a cancelled migration. */
@@ -312,12 +305,12 @@ async function manualConstraints({ session, given }: ShardContext): Promise<Plan
 }
 
 async function moveSlots(known: ShardContext): Promise<Answer> {
-  const { clients, all, args } = known;
+  const { all, args } = known;
   const [text = '', name = ''] = args;
   const wanted = new Set(parseSlots(text));
   if (wanted.size === 0)
     throw new CliError(`invalid slots "${text}"; expected a list such as 0-99,200`);
-  const { id: to } = clients.find(all, name);
+  const { id: to } = findShard(all, name);
   if ((await manualConstraints(known)).draining.includes(to)) {
     throw new CliError(
       `${shortId(to)} is marked for removal: run "shards undrain ${shortId(to)}" first`,
@@ -329,14 +322,8 @@ async function moveSlots(known: ShardContext): Promise<Answer> {
   return executePlan(known, moves);
 }
 
-function drainShard({
-  session,
-  clients,
-  all,
-  args: [name = ''],
-  given,
-}: ShardContext): Promise<Answer> {
-  return runRebalancer(session, clients.find(all, name).id, given);
+function drainShard({ session, all, args: [name = ''], given }: ShardContext): Promise<Answer> {
+  return runRebalancer(session, findShard(all, name).id, given);
 }
 
 /** The cluster's rebalancer counts only slots, so other measures become manual migrations. */
@@ -368,9 +355,10 @@ async function measureLoads(
 }
 
 async function executePlan(
-  { session, clients, all, given }: ShardContext,
+  known: ShardContext,
   moves: readonly PlannedMigration[],
 ): Promise<Answer> {
+  const { session, clients, all, given } = known;
   const planned = moves.filter(({ slots }) => slots.length > 0);
   const data = planned.map((each) => ({ ...each, slots: formatSlots(each.slots) }));
   const total = planned.reduce((sum, { slots }) => sum + slots.length, 0);
@@ -382,25 +370,24 @@ async function executePlan(
     return { lines, data };
   }
   for (const to of new Set(planned.map((each) => each.to))) {
-    await warnOfLaggingReplicas(session, clients, clients.find(all, to));
+    await warnOfLaggingReplicas(known, findShard(all, to));
   }
   let done = 0;
   for (const { from, to, slots } of planned) {
-    const source = clients.find(all, from);
+    const source = findShard(all, from);
     for (let at = 0; at < slots.length; at += BATCH_SLOTS) {
       const part = slots.slice(at, at + BATCH_SLOTS);
-      await migrateBatch(session, clients, source, to, part);
+      await migrateBatch(known, source, to, part);
       done += part.length;
       session.progress(`${countText(done)} of ${pluralize(total, 'slot')} moved`);
     }
   }
-  for (const { from } of planned) await waitForKeyCleanup(clients, clients.find(all, from));
+  for (const { from } of planned) await waitForKeyCleanup(clients, findShard(all, from));
   return { lines: [`${pluralize(total, 'slot')} moved.`], data };
 }
 
 async function warnOfLaggingReplicas(
-  session: CliSession,
-  clients: ShardClients,
+  { session, clients }: ShardContext,
   target: ShardView,
 ): Promise<void> {
   const status = await statusOf(clients.ask(target, ['GROUPS', 'STATUS']));
@@ -420,8 +407,7 @@ async function waitForKeyCleanup(clients: ShardClients, source: ShardView): Prom
 }
 
 async function migrateBatch(
-  session: CliSession,
-  clients: ShardClients,
+  { session, clients }: ShardContext,
   source: ShardView,
   to: string,
   slots: readonly number[],
