@@ -16,6 +16,7 @@ import {
   loadClusterOptions,
 } from './cluster-options.js';
 import {
+  addressOf,
   atlasSpec,
   type ClusterPlan,
   type Programs,
@@ -23,7 +24,7 @@ import {
   shardsOf,
   smtpSpec,
 } from './cluster-plan.js';
-import { dashboardAddress } from './dashboard-address.js';
+import { withLoginCode } from './dashboard-address.js';
 import {
   checkLayout,
   lockDataDirectory,
@@ -179,7 +180,9 @@ export async function runCluster(argv: readonly string[], print: PrintLine): Pro
       nodes: plan.atlas.length / leaders.length,
       shards: leaders.length,
     });
-    print(readyScreen({ plan, leaders, dashboard: await dashboardAddress(plan), pids }));
+    const page = `http://${addressOf(plan.host, plan.atlas[0]!.httpPort)}/`;
+    const dashboard = await withLoginCode(page, 'default', plan.password);
+    print(readyScreen({ plan, leaders, dashboard, pids }));
   } catch (error) {
     await cluster.stop();
     if (error instanceof OperationalError && error.code === 'E_STOPPED') return 0;

@@ -1,20 +1,8 @@
 // Builds the dashboard URL that helios-cluster and helios-cli print.
 
 import { httpRequest } from '../platform/http-client.js';
-import { addressOf } from './cluster-plan.js';
 
 const TIMEOUT_MS = 10_000;
-
-export interface DashboardPlan {
-  readonly host: string;
-  readonly atlas: readonly { readonly httpPort: number }[];
-  /** Empty if the cluster has no password. */
-  readonly password: string;
-}
-
-export function dashboardAddress({ host, atlas, password }: DashboardPlan): Promise<string> {
-  return withLoginCode(`http://${addressOf(host, atlas[0]!.httpPort)}/`, 'default', password);
-}
 
 /** If there is a password, the URL includes a one-time login code. */
 export async function withLoginCode(page: string, user: string, password: string): Promise<string> {

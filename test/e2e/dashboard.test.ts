@@ -7,7 +7,7 @@ import { pipeline } from 'node:stream';
 import { Redis } from 'ioredis';
 import type { Browser, Locator, Page } from 'playwright-core';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
-import { dashboardAddress } from '../../src/cli/dashboard-address.js';
+import { withLoginCode } from '../../src/cli/dashboard-address.js';
 import { JobQueue } from '../../src/client/jobs/queue.js';
 import { RedisJobStore } from '../../src/client/jobs/store.js';
 import {
@@ -415,8 +415,8 @@ describe.skipIf(!HAS_BROWSER)('the dashboard', () => {
   });
 
   it('opens without a password through a one-time login URL', async () => {
-    const plan = { host: '127.0.0.1', atlas: [{ httpPort: httpPort(cluster.daemons[0]!) }] };
-    const address = await dashboardAddress({ ...plan, password: 'secret' });
+    const url = `http://127.0.0.1:${httpPort(cluster.daemons[0]!)}/`;
+    const address = await withLoginCode(url, 'default', 'secret');
     const first = await openPage(browser, address);
     await waitForSummary(first.page, 'All 3 nodes answer');
     const second = await openPage(browser, address);
