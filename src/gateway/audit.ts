@@ -9,6 +9,7 @@ import { HttpError } from '../platform/http.js';
 import { formatId, type StreamId } from '../store/keyspace/stream-id.js';
 import { AUDIT_DATABASE, type AuditEntry, auditCommand } from '../store/machine/audit-log.js';
 import { ErrorReply, SimpleString } from '../store/resp/reply.js';
+import { utf8Bytes } from '../store/server/inspect/byte-text.js';
 import type { Server } from '../store/server/server.js';
 import type { ReloadReport } from '../store/settings/reload.js';
 import { nameOf } from './access/roles.js';
@@ -42,7 +43,7 @@ export class Audit {
     const noted = { node, user: cut(user), from, action: cut(action), result: cut(result) };
     this.#logger.info('Administration', noted);
     if (!this.#servesHttp && group.membership().members.every(({ httpUrl }) => !httpUrl)) return;
-    const command = auditCommand(Object.entries(noted).flat().map(toByteString));
+    const command = auditCommand(Object.entries(noted).flat().map(utf8Bytes));
     write(group, command, AUDIT_DATABASE).catch((error: unknown) => {
       this.#logger.warn('Failed to write to the cluster audit log', { ...noted, error });
     });
@@ -101,10 +102,6 @@ function fromUtf8(text: string): string {
 function replyText(reply: unknown): string {
   if (reply instanceof ErrorReply || reply instanceof SimpleString) return reply.text;
   return typeof reply === 'string' || typeof reply === 'number' ? String(reply) : 'OK';
-}
-
-function toByteString(text: string): string {
-  return Buffer.from(text).latin1Slice();
 }
 
 function idOf(text: string): StreamId {

@@ -5,8 +5,6 @@ import { assert } from '../base/assert.js';
 import { reasonOf } from '../base/errors.js';
 import { type Endpoint, formatEndpoint } from '../config/endpoint.js';
 import { InvalidValue } from '../config/problem.js';
-import type { Logger } from '../observe/logger.js';
-import type { Entropy } from '../platform/entropy.js';
 import {
   type Handshakes,
   HttpError,
@@ -18,41 +16,20 @@ import {
 import { listenOrExplain } from '../platform/listen.js';
 import { type Response, responseOf } from '../service/response.js';
 import { Router } from '../service/router.js';
-import { Metrics } from '../store/metrics/metrics.js';
-import type { RespServer } from '../store/server/connection/resp-server.js';
 import { grpcEndpointOf } from '../store/settings/grpc-address.js';
-import { type ApiCaller, Authentication } from './access/authentication.js';
-import { Authorization } from './access/authorization.js';
+import type { ApiCaller } from './access/authentication.js';
 import { corsHeaders } from './access/origin.js';
 import { nameOf } from './access/roles.js';
-import { type Signer, Tokens } from './access/tokens.js';
-import type { Audit } from './audit.js';
-import { CachedValue } from './cached-value.js';
-import { DataClients } from './data-clients.js';
-import { Doctor } from './diagnosis/doctor.js';
-import { Events } from './events.js';
 import { HealthService } from './grpc/health-service.js';
 import { queueService } from './grpc/queue-service.js';
-import { clusterHistory } from './history.js';
 import { toHttpError } from './http-errors.js';
 import { type Input, readInput } from './input.js';
-import { JobQueues } from './job-queues.js';
-import { MailQueues } from './mail-queues.js';
-import { clusterOverview } from './overview.js';
-import type { Call, Route } from './route.js';
-import { RouteCall, type SharedByCalls } from './route-call.js';
+import { Call, type Route } from './route.js';
 import { allRoutes } from './routes/all-routes.js';
-import type { Services } from './services.js';
-import { rebalanceStatus } from './sharding.js';
+import { createServices, type Services, type ServicesOptions } from './services.js';
 import { IGNORED_HEADER } from './unknown-fields.js';
 
-export interface GatewayOptions {
-  readonly server: RespServer;
-  readonly audit: Audit;
-  readonly signer: Signer;
-  readonly entropy: Entropy;
-  readonly logger: Logger;
-  readonly reload: Services['reload'];
+export interface GatewayOptions extends ServicesOptions {
   /** Null for HTTP without TLS. */
   readonly tls: Handshakes | null;
   /** The `grpc_addr` setting; empty if gRPC is off. */
@@ -113,39 +90,14 @@ async function openGrpc(
 }
 
 class Gateway {
-  readonly #server: RespServer;
   readonly #services: Services;
-  readonly #shared: SharedByCalls;
   readonly #router = new Router(
     allRoutes,
     (path) => `${path} not found; /openapi.json lists the paths`,
   );
 
-  constructor({ server, audit, signer, entropy, logger, reload }: GatewayOptions) {
-    const tokens = new Tokens(server, signer, entropy);
-    const authentication = new Authentication(server, tokens, entropy);
-    this.#server = server;
-    this.#services = {
-      authentication,
-      tokens,
-      audit,
-      logger,
-      reload,
-      authorization: new Authorization(server, authentication),
-      events: new Events(server, audit),
-      overview: new CachedValue(server.clock, () => clusterOverview(server), {
-        version: () => server.group.status().leaderId,
-      }),
-      shards: new CachedValue(server.clock, () => rebalanceStatus(server), {
-        version: () => server.group.machine.slots.shardIds.join(),
-      }),
-      history: new CachedValue(server.clock, () => clusterHistory(server)),
-      doctor: new Doctor(server),
-      queues: new JobQueues(server, logger),
-      mail: new MailQueues(server),
-      metrics: new Metrics(server),
-    };
-    this.#shared = { server, services: this.#services, clients: new DataClients(server) };
+  constructor(options: GatewayOptions) {
+    this.#services = createServices(options);
   }
 
   close(): void {
@@ -156,7 +108,7 @@ class Gateway {
   }
 
   answer(request: HttpRequest): Promise<HttpResponse> {
-    const cors = corsHeaders(request, this.#server);
+    const cors = corsHeaders(request, this.#services.server);
     return cors === null ? this.#dispatch(request) : this.#dispatchWithCors(request, cors);
   }
 
@@ -208,7 +160,7 @@ class Gateway {
     // Permissions may have changed while the body was being read.
     if (caller !== null) caller = authorization.check(caller, permission);
     try {
-      const result = await runHandler(route, new RouteCall(this.#shared, request, caller, given));
+      const result = await runHandler(route, new Call(this.#services, request, caller, given));
       const response = withResponseProof(responseOf(result), caller);
       if (ignored === '') return response;
       return { ...response, headers: { ...response.headers, [IGNORED_HEADER]: ignored } };

@@ -3,7 +3,7 @@
 import { fieldProblems, PLAIN_MESSAGES } from '../base/field-problems.js';
 import { HttpError, type HttpRequest } from '../platform/http.js';
 import { bodyText } from './body-text.js';
-import type { RouteSpec } from './route.js';
+import type { Route } from './route.js';
 import { ignoredFields, ignoredHeader } from './unknown-fields.js';
 
 const BODY_MAX_DEFAULT = 64 * 1024;
@@ -19,27 +19,27 @@ export interface Input {
 /** Rejects with an HttpError that names each invalid field and what was expected. */
 export async function readInput(
   request: HttpRequest,
-  spec: RouteSpec,
+  route: Route,
   fields: Readonly<Record<string, string>>,
 ): Promise<Input> {
-  const text = spec.method === 'GET' ? '' : await bodyText(request, bodyMaxOf(spec));
+  const text = route.method === 'GET' ? '' : await bodyText(request, bodyMaxOf(route));
   let given = parseObject(text);
   let unused: string[] = [];
   if (request.query.size > 0) {
-    const isInBody = spec.method === 'POST' || spec.method === 'PUT';
+    const isInBody = route.method === 'POST' || route.method === 'PUT';
     if (isInBody) unused = [...request.query.keys()].map((name) => `${name} (not in the body)`);
-    else given = withQuery(spec, given, request.query);
+    else given = withQuery(route, given, request.query);
   }
-  const ignored = ignoredHeader([...unused, ...ignoredFields(spec, given)]);
-  if (spec.method !== 'GET') {
+  const ignored = ignoredHeader([...unused, ...ignoredFields(route, given)]);
+  if (route.method !== 'GET') {
     // A filter that is ignored widens a deletion, and an ignored option reports a false success.
     if (ignored !== '') throw new HttpError(400, `unknown fields: ${ignored}; nothing was changed`);
     for (const name in fields) refuseConflict(given, name, fields[name]!);
   }
-  return validInput(spec, Object.assign(given, fields), text, ignored);
+  return validInput(route, Object.assign(given, fields), text, ignored);
 }
 
-function withQuery({ method }: RouteSpec, body: object, query: URLSearchParams): object {
+function withQuery({ method }: Route, body: object, query: URLSearchParams): object {
   const all = { ...Object.fromEntries(query), ...body };
   if (method !== 'GET') for (const [name, value] of query) refuseConflict(all, name, value);
   return all;
@@ -51,13 +51,13 @@ function refuseConflict(given: object, name: string, value: string): void {
   throw new HttpError(400, `${name}: has two different values; nothing was changed`);
 }
 
-export function bodyMaxOf(spec: RouteSpec): number {
-  return spec.bodyMax ?? BODY_MAX_DEFAULT;
+export function bodyMaxOf(route: Route): number {
+  return route.bodyMax ?? BODY_MAX_DEFAULT;
 }
 
 /** Validates the fields and applies their defaults. Throws an HttpError. */
-export function validInput(spec: RouteSpec, fields: object, text: string, ignored = ''): Input {
-  const parsed = spec.input.safeParse(fields, PLAIN_MESSAGES);
+export function validInput(route: Route, fields: object, text: string, ignored = ''): Input {
+  const parsed = route.input.safeParse(fields, PLAIN_MESSAGES);
   if (parsed.success) return { input: parsed.data, text, ignored };
   const hint = ignored === '' ? '' : `; unknown fields: ${ignored}`;
   throw new HttpError(400, fieldProblems(parsed.error) + hint);

@@ -39,13 +39,8 @@ export class InternalClient implements RedisClient {
     const { readLevel } = this.#server.settings.values;
     if (this.#client?.readLevel === readLevel && !this.#client.ended) return this.#client;
     this.#client?.end();
-    this.#client = this.#connect();
+    const login = { user: this.#server.access.users.node, givenHash: '' };
+    this.#client = new DataClient(this.#server, '127.0.0.1:0', login);
     return this.#client;
-  }
-
-  #connect(): DataClient {
-    const { access } = this.#server;
-    const login = { user: access.users.node, givenHash: '' };
-    return new DataClient(this.#server, '127.0.0.1:0', login);
   }
 }

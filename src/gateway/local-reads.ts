@@ -13,9 +13,8 @@ import {
   type Reply,
 } from '../store/resp/reply.js';
 import type { Server } from '../store/server/server.js';
-import { ReplyError } from './resp-pipeline.js';
-
-type PlainValue = string | number | null | readonly PlainValue[];
+import type { DataReply } from './data-client.js';
+import { latin1Of, ReplyError } from './resp-pipeline.js';
 
 /** How long to run before yielding to the event loop. */
 const SLICE_MS = 5;
@@ -40,7 +39,7 @@ export class LocalReads implements Pick<JobStore, 'command'> {
     this.#permissions = permissions;
   }
 
-  async command(name: string, ...args: readonly (string | Buffer | number)[]): Promise<PlainValue> {
+  async command(name: string, ...args: readonly (string | Buffer | number)[]): Promise<DataReply> {
     return toPlainValue(await this.#read(name, args));
   }
 
@@ -62,19 +61,15 @@ export class LocalReads implements Pick<JobStore, 'command'> {
     }
     const now = group.now();
     if (name === 'time') return [String(Math.floor(now / 1000)), String((now % 1000) * 1000)];
-    const words = [name, ...args.map((arg) => latin1Of(String(arg)))];
+    const words = [name, ...args.map(latin1Of)];
     const reply = group.machine.read(commands.get(name)!, words, 0, now, 0, this.#permissions);
     if (reply instanceof ErrorReply) throw new ReplyError(reply.text);
     return reply;
   }
 }
 
-function latin1Of(text: string): string {
-  return ASCII.test(text) ? text : Buffer.from(text).latin1Slice();
-}
-
 /** Converts a reply to plain values. Handles only the reply types of read commands. */
-function toPlainValue(reply: Reply): PlainValue {
+function toPlainValue(reply: Reply): DataReply {
   if (typeof reply === 'string') {
     return ASCII.test(reply) ? reply : Buffer.from(reply, 'latin1').toString();
   }
@@ -85,10 +80,10 @@ function toPlainValue(reply: Reply): PlainValue {
   return reply as number | null;
 }
 
-function decodeList({ type, wire }: EncodedList): PlainValue {
-  const items: PlainValue[] = [];
+function decodeList({ type, wire }: EncodedList): DataReply {
+  const items: DataReply[] = [];
   const parser = new RedisParser({
-    returnReply: (item: PlainValue) => items.push(item),
+    returnReply: (item: DataReply) => items.push(item),
     returnError(error) {
       throw error;
     },

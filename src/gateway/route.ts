@@ -1,6 +1,7 @@
 // A route is a spec and a handler. Validation, permissions and OpenAPI all derive from the spec.
 
-import type { z } from 'zod';
+import { z } from 'zod';
+import { assert } from '../base/assert.js';
 import type { HttpRequest } from '../platform/http.js';
 import type { RespServer } from '../store/server/connection/resp-server.js';
 import type { ApiCaller } from './access/authentication.js';
@@ -9,21 +10,39 @@ import type { Services } from './services.js';
 
 export type Method = 'GET' | 'POST' | 'PUT' | 'DELETE';
 
-/** An authorized and validated request. */
-export interface Call<Input = unknown> {
+/** An authorized, valid request. A class, since V8 creates object literals with a getter slowly. */
+export class Call<Input = unknown> {
   readonly input: Input;
   /** The body; empty for GET. */
   readonly text: string;
   readonly request: HttpRequest;
   /** Null in a public route. */
   readonly caller: ApiCaller | null;
-  /** Runs commands as the caller. Not available in public routes. */
-  readonly data: DataClient;
   readonly server: RespServer;
   readonly services: Services;
+
+  constructor(
+    services: Services,
+    request: HttpRequest,
+    caller: ApiCaller | null,
+    given: Pick<Call<Input>, 'input' | 'text'>,
+  ) {
+    this.input = given.input;
+    this.text = given.text;
+    this.request = request;
+    this.caller = caller;
+    this.server = services.server;
+    this.services = services;
+  }
+
+  /** Runs commands as the caller. */
+  get data(): DataClient {
+    assert(this.caller !== null, 'a public route runs no commands');
+    return this.services.clients.of(this.request.connection, this.caller);
+  }
 }
 
-export interface RouteSpec<Schema extends z.ZodObject = z.ZodObject> {
+interface RouteSpec<Schema extends z.ZodObject = z.ZodObject> {
   readonly method: Method;
   /** `{name}` matches one path segment, which becomes the input field `name`. */
   readonly path: string;
@@ -35,7 +54,7 @@ export interface RouteSpec<Schema extends z.ZodObject = z.ZodObject> {
    * The input fields. Those not in the path come from the query for GET (as strings, so numbers
    * need `z.coerce`), from the JSON body for POST and PUT, and from either for DELETE.
    */
-  readonly input: Schema;
+  readonly input?: Schema;
   /** The maximum body size in bytes; 64 KiB by default. */
   readonly bodyMax?: number;
   /** The success status, for the OpenAPI document; 200 by default. */
@@ -45,6 +64,7 @@ export interface RouteSpec<Schema extends z.ZodObject = z.ZodObject> {
 }
 
 export interface Route extends RouteSpec {
+  readonly input: z.ZodObject;
   readonly handle: (call: Call) => unknown;
 }
 
@@ -53,5 +73,5 @@ export function route<Schema extends z.ZodObject>(
   spec: RouteSpec<Schema>,
   handle: (call: Call<z.output<Schema>>) => unknown,
 ): Route {
-  return { ...spec, handle: handle as Route['handle'] };
+  return { ...spec, input: spec.input ?? z.object({}), handle: handle as Route['handle'] };
 }

@@ -1,34 +1,65 @@
 // The services that route handlers share.
 
-import type { RebalanceStatus } from '../base/rebalance-status.js';
 import type { Logger } from '../observe/logger.js';
-import type { Metrics } from '../store/metrics/metrics.js';
+import type { Entropy } from '../platform/entropy.js';
+import { Metrics } from '../store/metrics/metrics.js';
+import type { RespServer } from '../store/server/connection/resp-server.js';
 import type { ReloadReport } from '../store/settings/reload.js';
-import type { Authentication } from './access/authentication.js';
-import type { Authorization } from './access/authorization.js';
-import type { Tokens } from './access/tokens.js';
-import type { ApiHistory, Overview } from './api-types.js';
+import { Authentication } from './access/authentication.js';
+import { Authorization } from './access/authorization.js';
+import { type Signer, Tokens } from './access/tokens.js';
 import type { Audit } from './audit.js';
-import type { CachedValue } from './cached-value.js';
-import type { Doctor } from './diagnosis/doctor.js';
-import type { Events } from './events.js';
-import type { JobQueues } from './job-queues.js';
-import type { MailQueues } from './mail-queues.js';
+import { CachedValue } from './cached-value.js';
+import { DataClients } from './data-clients.js';
+import { Doctor } from './diagnosis/doctor.js';
+import { Events } from './events.js';
+import { clusterHistory } from './history.js';
+import { JobQueues } from './job-queues.js';
+import { MailQueues } from './mail-queues.js';
+import { clusterOverview } from './overview.js';
+import { rebalanceStatus } from './sharding.js';
 
-export interface Services {
-  readonly authentication: Authentication;
-  readonly authorization: Authorization;
-  readonly tokens: Tokens;
+export interface ServicesOptions {
+  readonly server: RespServer;
   readonly audit: Audit;
-  readonly events: Events;
-  readonly overview: CachedValue<Overview>;
-  readonly shards: CachedValue<RebalanceStatus>;
-  readonly history: CachedValue<ApiHistory>;
-  readonly doctor: Doctor;
-  readonly queues: JobQueues;
-  readonly mail: MailQueues;
-  readonly metrics: Metrics;
+  readonly signer: Signer;
+  readonly entropy: Entropy;
   readonly logger: Logger;
   /** Reloads this node's configuration. Throws ConfigError. */
   readonly reload: () => ReloadReport;
+}
+
+export type Services = Readonly<ReturnType<typeof createServices>>;
+
+export function createServices({
+  server,
+  audit,
+  signer,
+  entropy,
+  logger,
+  reload,
+}: ServicesOptions) {
+  const tokens = new Tokens(server, signer, entropy);
+  const authentication = new Authentication(server, tokens, entropy);
+  return {
+    server,
+    authentication,
+    tokens,
+    audit,
+    reload,
+    authorization: new Authorization(server, authentication),
+    events: new Events(server, audit),
+    overview: new CachedValue(server.clock, () => clusterOverview(server), {
+      version: () => server.group.status().leaderId,
+    }),
+    shards: new CachedValue(server.clock, () => rebalanceStatus(server), {
+      version: () => server.group.machine.slots.shardIds.join(),
+    }),
+    history: new CachedValue(server.clock, () => clusterHistory(server)),
+    doctor: new Doctor(server),
+    queues: new JobQueues(server, logger),
+    mail: new MailQueues(server),
+    metrics: new Metrics(server),
+    clients: new DataClients(server),
+  };
 }

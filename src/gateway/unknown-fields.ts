@@ -3,7 +3,7 @@
 
 import { z } from 'zod';
 import { didYouMean } from '../base/suggest.js';
-import type { RouteSpec } from './route.js';
+import type { Route } from './route.js';
 
 type JsonSchema = z.core.JSONSchema.BaseSchema;
 
@@ -17,21 +17,21 @@ export const IGNORED_HEADER = 'helios-ignored';
 const LISTED_MAX = 10;
 const NAME_LENGTH_MAX = 50;
 
-const schemaCache = new WeakMap<RouteSpec, JsonSchema>();
+const schemaCache = new WeakMap<Route, JsonSchema>();
 
 /** The JSON Schema of a route's input. */
-export function schemaOf(spec: RouteSpec): JsonSchema {
-  const known = schemaCache.get(spec);
+export function schemaOf(route: Route): JsonSchema {
+  const known = schemaCache.get(route);
   if (known !== undefined) return known;
-  const made = z.toJSONSchema(spec.input, { io: 'input', unrepresentable: 'any' });
-  schemaCache.set(spec, made);
+  const made = z.toJSONSchema(route.input, { io: 'input', unrepresentable: 'any' });
+  schemaCache.set(route, made);
   return made;
 }
 
 /** Lists unknown fields with suggestions: `priorty (did you mean "priority"?)`. */
-export function ignoredFields(spec: RouteSpec, given: object): readonly string[] {
+export function ignoredFields(route: Route, given: object): readonly string[] {
   const found: string[] = [];
-  findUnknown(schemaOf(spec) as Schema, given, '', found);
+  findUnknown(schemaOf(route) as Schema, given, '', found);
   return found;
 }
 

@@ -6,6 +6,7 @@ import type { Entropy } from '../../platform/entropy.js';
 import { HttpError, type HttpRequest } from '../../platform/http.js';
 import type { User } from '../../store/machine/acl/users.js';
 import type { Login } from '../../store/server/client.js';
+import { utf8Bytes } from '../../store/server/inspect/byte-text.js';
 import type { Server } from '../../store/server/server.js';
 import { hashOf } from '../../store/server/settings/access.js';
 import { upToDate } from '../group-calls.js';
@@ -69,7 +70,7 @@ export class Authentication {
     const { access } = this.#server;
     const failureMessage = 'wrong user name or password, or the user is disabled';
     return this.#throttledLogin(request, name, failureMessage, () =>
-      this.#findWithRetry(() => access.authenticate(toByteString(name), toByteString(password))),
+      this.#findWithRetry(() => access.authenticate(utf8Bytes(name), utf8Bytes(password))),
     );
   }
 
@@ -117,7 +118,7 @@ export class Authentication {
     const given = password.join(':');
     const user = await this.logIn(request, name || 'default', given);
     const needsPassword = !this.#server.access.accepts(user, '');
-    return { user, token: null, givenHash: needsPassword ? hashOf(toByteString(given)) : '' };
+    return { user, token: null, givenHash: needsPassword ? hashOf(utf8Bytes(given)) : '' };
   }
 
   async #identifyByProof(request: HttpRequest, value: string): Promise<ApiCaller> {
@@ -174,10 +175,6 @@ export class Authentication {
     await upToDate(this.#server.group).catch(() => {});
     return find();
   }
-}
-
-function toByteString(text: string): string {
-  return Buffer.from(text).latin1Slice();
 }
 
 function cookieOf(request: HttpRequest): string | null {

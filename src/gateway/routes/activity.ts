@@ -33,7 +33,6 @@ export const activityRoutes: readonly Route[] = [
       path: '/v1/activity/clients',
       permission: REPORT_PERMISSIONS.clients,
       summary: 'The busiest clients of all nodes',
-      input: z.object({}),
     },
     ({ server, caller }) => clusterClients(new Viewer(server, caller!.user)),
   ),

@@ -66,7 +66,6 @@ const writeRoutes: readonly Route[] = [
       path: '/admin/cluster/snapshot',
       permission: 'bgsave',
       summary: 'Starts a snapshot on this node; an event reports its completion',
-      input: z.object({}),
     },
     async ({ data }) => ({ message: await changeMembers(data, 'bgsave') }),
   ),
@@ -78,7 +77,6 @@ const reloadRoute = route(
     path: '/admin/config/reload',
     permission: 'config|set',
     summary: 'Reloads the configuration of this node, and lists changes that were not applied',
-    input: z.object({}),
   },
   ({ caller, request, services }) => {
     const who = { user: nameOf(caller!.user), from: request.connection.remote };
@@ -93,7 +91,6 @@ const readRoutes: readonly Route[] = [
       path: PEERS_PATH,
       permission: 'raft.listpeers',
       summary: 'Lists the members',
-      input: z.object({}),
     },
     ({ server }) => ({ peers: membersOf(server) }),
   ),
@@ -124,7 +121,6 @@ const readRoutes: readonly Route[] = [
       path: '/admin/cluster/status',
       permission: 'raft.status',
       summary: 'This node, the leader, and the replication progress of each member',
-      input: z.object({}),
     },
     async ({ server }) => {
       const { group, members, clock, stats } = server;

@@ -48,7 +48,6 @@ export const authRoutes: readonly Route[] = [
       path: '/api/v1/auth/challenge',
       permission: 'public',
       summary: 'Returns the password challenge for a joining node',
-      input: z.object({}),
     },
     ({ services: { authentication } }) => authentication.proofs.challenge(),
   ),
@@ -57,7 +56,6 @@ export const authRoutes: readonly Route[] = [
       method: 'POST',
       path: '/api/v1/auth/code',
       permission: 'login',
-      input: z.object({}),
       summary: 'Creates a one-time login code for this node',
     },
     ({ caller, services: { authentication } }) => ({
@@ -71,7 +69,6 @@ export const authRoutes: readonly Route[] = [
       path: '/api/v1/auth/logout',
       permission: 'login',
       summary: 'Revokes the current token on all nodes',
-      input: z.object({}),
     },
     async ({ caller, request, services }) => {
       const { token } = caller!;
@@ -85,7 +82,6 @@ export const authRoutes: readonly Route[] = [
       path: '/api/v1/auth/me',
       permission: 'login',
       summary: 'Returns the current user and their permissions',
-      input: z.object({}),
     },
     ({ caller, server }) => {
       const { user, token } = caller!;

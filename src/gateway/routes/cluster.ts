@@ -9,7 +9,7 @@ import { type Route, route } from '../route.js';
 import { shardingOf } from '../sharding.js';
 import { namespace } from './mail.js';
 
-const readSpec = { method: 'GET', permission: 'raft.status', input: z.object({}) } as const;
+const readSpec = { method: 'GET', permission: 'raft.status' } as const;
 
 const readRoutes: readonly Route[] = [
   route(

@@ -19,7 +19,6 @@ export const dashboardRoutes: readonly Route[] = [
         method: 'GET',
         path,
         permission: 'public',
-        input: z.object({}),
         summary: 'The dashboard',
       },
       (call) =>

@@ -1,16 +1,13 @@
 // Health probes, metrics and the OpenAPI document.
 
-import { z } from 'zod';
 import { HttpError } from '../../platform/http.js';
 import { Response } from '../../service/response.js';
 import { withHttpAdvice } from '../http-errors.js';
 import { openApi } from '../openapi.js';
 import { type Route, route } from '../route.js';
 
-const noInput = z.object({});
-
 function probeRoute(path: string, summary: string, handle: Route['handle']): Route {
-  return route({ method: 'GET', path, permission: 'public', input: noInput, summary }, handle);
+  return route({ method: 'GET', path, permission: 'public', summary }, handle);
 }
 
 function readiness(status: string): Route['handle'] {
@@ -34,7 +31,6 @@ export function documentRoutes(described: readonly Route[]): readonly Route[] {
       method: 'GET',
       path: '/metrics',
       permission: 'info',
-      input: noInput,
       summary: 'The metrics of this node for Prometheus',
     },
     async ({ services: { metrics: all } }) =>
@@ -45,7 +41,6 @@ export function documentRoutes(described: readonly Route[]): readonly Route[] {
       method: 'GET',
       path: '/openapi.json',
       permission: 'public',
-      input: noInput,
       summary: 'This document',
     },
     ({ server }) =>

@@ -1,10 +1,11 @@
 // RivetQ-compatible job routes, plus lease extension, long polling, batches and results.
 
 import { z } from 'zod';
-import type { JobQueue } from '../../client/jobs/jobs.js';
+
 import {
   EnqueueLimitedError,
   type Job,
+  type JobQueue,
   JsonText,
   type Lease,
   type NewJob,
@@ -19,7 +20,7 @@ import { type Call, type Route, route } from '../route.js';
 const queueSchema = z.string();
 const BATCH_MAX = 1000;
 const BATCH_BYTES_MAX = 8 * 1024 * 1024;
-const JOB_BYTES_MAX = 512 * 1024;
+export const JOB_BYTES_MAX = 512 * 1024;
 const WAIT_MS_MAX = 60_000;
 /** Limits the attachments that one batch of acks deletes, because each is a separate key. */
 const ACK_PARTS_MAX = 10_000;
@@ -95,6 +96,33 @@ function requireLease(isHeld: boolean): { success: true } {
   throw new HttpError(409, LEASE_LOST);
 }
 
+const leaseQuery = z.object({
+  queue: queueSchema,
+  max_jobs: z.int().min(1).max(BATCH_MAX).default(1),
+  max_bytes: z
+    .int()
+    .min(1)
+    .optional()
+    .describe('Limits the total size of payloads and headers; the first job may exceed it'),
+  visibility_ms: z
+    .int()
+    .min(1)
+    .default(30_000)
+    .describe('Lease duration; afterwards other workers can get the jobs'),
+  wait_ms: z
+    .int()
+    .min(0)
+    .max(WAIT_MS_MAX)
+    .default(0)
+    .describe('How long to wait for the first job'),
+});
+
+const resultQuery = z.object({
+  queue: queueSchema,
+  id: z.string(),
+  wait_ms: z.coerce.number().int().min(0).max(WAIT_MS_MAX).default(0),
+});
+
 const writeSpec = { method: 'POST', permission: 'evalsha' } as const;
 
 export const jobRoutes: readonly Route[] = [
@@ -132,26 +160,7 @@ export const jobRoutes: readonly Route[] = [
       ...writeSpec,
       path: '/v1/queues/{queue}/lease',
       summary: 'Leases jobs',
-      input: z.object({
-        queue: queueSchema,
-        max_jobs: z.int().min(1).max(BATCH_MAX).default(1),
-        max_bytes: z
-          .int()
-          .min(1)
-          .optional()
-          .describe('Limits the total size of payloads and headers; the first job may exceed it'),
-        visibility_ms: z
-          .int()
-          .min(1)
-          .default(30_000)
-          .describe('Lease duration; afterwards other workers can get the jobs'),
-        wait_ms: z
-          .int()
-          .min(0)
-          .max(WAIT_MS_MAX)
-          .default(0)
-          .describe('How long to wait for the first job'),
-      }),
+      input: leaseQuery,
     },
     leaseJobs,
   ),
@@ -236,11 +245,7 @@ export const jobRoutes: readonly Route[] = [
       path: '/v1/queues/{queue}/jobs/{id}/result',
       permission: 'hget',
       summary: 'Returns the result of a job, or its progress',
-      input: z.object({
-        queue: queueSchema,
-        id: z.string(),
-        wait_ms: z.coerce.number().int().min(0).max(WAIT_MS_MAX).default(0),
-      }),
+      input: resultQuery,
     },
     waitForResult,
   ),
@@ -273,15 +278,7 @@ function admitLongPoll({ request, server }: Pick<Call, 'request' | 'server'>): v
   );
 }
 
-interface LeaseQuery {
-  readonly queue: string;
-  readonly max_jobs: number;
-  readonly max_bytes?: number | undefined;
-  readonly visibility_ms: number;
-  readonly wait_ms: number;
-}
-
-async function leaseJobs(call: Call<LeaseQuery>): Promise<Response> {
+async function leaseJobs(call: Call<z.output<typeof leaseQuery>>): Promise<Response> {
   const { caller, input, request } = call;
   const { queues, authorization } = call.services;
   const { max_jobs: max, max_bytes: maxBytes, visibility_ms: leaseMs, wait_ms: waitMs } = input;
@@ -320,13 +317,7 @@ function abortOnLeave({ request }: Pick<Call, 'request'>): AbortController {
   return controller;
 }
 
-interface ResultQuery {
-  readonly queue: string;
-  readonly id: string;
-  readonly wait_ms: number;
-}
-
-async function waitForResult(call: Call<ResultQuery>): Promise<object> {
+async function waitForResult(call: Call<z.output<typeof resultQuery>>): Promise<object> {
   const { caller, input, services } = call;
   const { id, wait_ms: waitMs } = input;
   const from = services.queues.of(caller!, input.queue, 'read');

@@ -28,7 +28,7 @@ export const refusedLogin = z
   .optional()
   .describe('Refused: this route covers all logins');
 
-type MailCall<More = object> = Call<{ readonly namespace: string } & More>;
+type MailCall = Call<{ readonly namespace: string }>;
 
 async function nodesOf(
   { data, server }: MailCall,
@@ -36,10 +36,6 @@ async function nodesOf(
 ): Promise<readonly ClusterNode[]> {
   const command = data.call.bind(data);
   return (await lookAtCluster({ command }, prefix, server.group.now())).nodes;
-}
-
-function mailNodes(call: MailCall): Promise<readonly ClusterNode[]> {
-  return nodesOf(call, call.input.namespace);
 }
 
 /** Sums the recent refusals of the nodes that are registered under `prefix`. */
@@ -61,7 +57,7 @@ function maintenanceRoute(verb: 'enter' | 'exit', state: WantedState, summary: s
     },
     async (call) => {
       const { node, namespace: prefix } = call.input;
-      const found = (await mailNodes(call)).find(({ id }) => id === node);
+      const found = (await nodesOf(call, prefix)).find(({ id }) => id === node);
       if (found === undefined) throw new HttpError(404, `there is no mail node ${node}`);
       const store = call.services.mail.storeForCaller(call);
       await wantState(store, prefix, node, state);
@@ -80,7 +76,7 @@ export const mailRoutes: readonly Route[] = [
       input: z.object({ namespace, login: refusedLogin }),
     },
     async (call) => ({
-      nodes: (await mailNodes(call)).map(
+      nodes: (await nodesOf(call, call.input.namespace)).map(
         ({ id, state, isRunning, until, facts }) =>
           ({
             node_id: id,

@@ -27,7 +27,7 @@ const IDS_PER_READ = 1000;
 const readSpec = { method: 'GET', permission: 'hget' } as const;
 const writeSpec = { method: 'POST', permission: 'evalsha' } as const;
 
-type QueueCall<More = object> = Call<{ readonly queue: string } & More>;
+type QueueCall = Call<{ readonly queue: string }>;
 
 function readableQueue({ caller, input, services }: QueueCall): JobQueue {
   return services.queues.of(caller!, input.queue, 'read');
@@ -78,7 +78,7 @@ const readRoutes: readonly Route[] = [
       path: '/v1/queues/',
       summary: 'The names of the queues, or their statistics',
       input: z.object({
-        stats: z.enum(['true', 'false']).default('false'),
+        stats: booleanParam,
         limit: z.coerce
           .number()
           .int()
@@ -223,18 +223,6 @@ const readRoutes: readonly Route[] = [
   ),
 ];
 
-async function deleteQueue({
-  caller,
-  input,
-  services,
-}: QueueCall<{ only_empty: string }>): Promise<void> {
-  const { queue: name, only_empty: onlyEmpty } = input;
-  const outcome = await services.queues.delete(caller!, name, onlyEmpty === 'true');
-  if (outcome === 'deleted') return;
-  if (outcome === 'in use') throw new HttpError(409, `the queue ${name} has jobs`);
-  throw new HttpError(404, `there is no queue ${name}; it may have been deleted`);
-}
-
 const writeRoutes: readonly Route[] = [
   route(
     {
@@ -248,7 +236,12 @@ const writeRoutes: readonly Route[] = [
       }),
       audit: ({ queue }) => `delete queue ${queue}`,
     },
-    (call) => deleteQueue(call).then(successBody),
+    async ({ caller, input: { queue: name, only_empty: onlyEmpty }, services }) => {
+      const outcome = await services.queues.delete(caller!, name, onlyEmpty === 'true');
+      if (outcome === 'deleted') return { success: true };
+      if (outcome === 'in use') throw new HttpError(409, `the queue ${name} has jobs`);
+      throw new HttpError(404, `there is no queue ${name}; it may have been deleted`);
+    },
   ),
   route(
     {

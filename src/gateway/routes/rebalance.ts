@@ -15,8 +15,8 @@ const PATH = '/v1/cluster/rebalance';
 /** The status must stay readable while the shard that lists the queues is unavailable. */
 const NAMES_TIMEOUT_MS = 3000;
 
-const readSpec = { method: 'GET', permission: 'raft.status', input: z.object({}) } as const;
-const writeSpec = { permission: 'groups|rebalance', input: z.object({}) } as const;
+const readSpec = { method: 'GET', permission: 'raft.status' } as const;
+const writeSpec = { permission: 'groups|rebalance' } as const;
 const shardSchema = z
   .string()
   .min(1)

@@ -7,15 +7,15 @@ import { pause } from '../../platform/deadline.js';
 import { HttpError } from '../../platform/http.js';
 import { jsonText } from '../../service/response.js';
 import type { Schedule } from '../api-types.js';
+import { jobText } from '../job-text.js';
 import { fieldOf } from '../json-source.js';
 import { type Route, route } from '../route.js';
 import { SCHEDULES_PER_TURN } from '../scheduled-jobs.js';
-import { newJobSchema } from './jobs.js';
+import { JOB_BYTES_MAX, newJobSchema } from './jobs.js';
 
 const queueSchema = z.string();
 const writeSpec = { permission: 'evalsha' } as const;
 const SCHEDULE_PATH = '/v1/queues/{queue}/schedules/{name}';
-const JOB_BYTES_MAX = 512 * 1024;
 
 const scheduleSchema = newJobSchema.omit({ delay_ms: true, idempotency_key: true }).extend({
   queue: queueSchema,
@@ -47,8 +47,7 @@ function scheduleText(slot: ListedSlot, now: number): string {
   };
   if (job === undefined) return JSON.stringify({ name, ...times } satisfies Schedule);
   const { payloadText, attempts: max_retries, keepResult: keep_result, ...more } = job;
-  const fields = JSON.stringify({ name, ...times, ...more, max_retries, keep_result });
-  return `${fields.slice(0, -1)},"payload":${payloadText}}`;
+  return jobText({ name, ...times, ...more, max_retries, keep_result }, { payloadText });
 }
 
 export const scheduleRoutes: readonly Route[] = [

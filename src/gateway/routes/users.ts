@@ -15,7 +15,6 @@ export const userRoutes: readonly Route[] = [
       path: '/api/v1/users',
       permission: 'acl|list',
       summary: 'The users and their roles',
-      input: z.object({}),
     },
     ({ server }) => ({
       users: server.access.users.all.map((user) => ({
