@@ -316,7 +316,7 @@ export class RespServer implements SessionServer {
   }
 
   dispatch(session: Session): void {
-    dispatch(this, session);
+    dispatch(session);
   }
 
   needsFlush(session: Session): void {

@@ -46,12 +46,7 @@ const TRANSACTION_TOO_LARGE = new ErrorReply(
   'ERR transaction too large: see client-query-buffer-limit',
 );
 
-type Handler = (
-  server: SessionServer,
-  session: Session,
-  entry: CommandEntry,
-  request: RequestDecoder,
-) => void;
+type Handler = (session: Session, entry: CommandEntry) => void;
 
 const HANDLERS: Readonly<Record<CommandRoute, Handler>> = {
   read: dispatchRead,
@@ -74,63 +69,59 @@ const NEVER_QUEUED: ReadonlySet<CommandRoute> = new Set([
   'leave',
 ]);
 
-export function dispatch(server: SessionServer, session: Session): void {
-  const request = session.decoder;
+export function dispatch(session: Session): void {
+  const { server, decoder: request } = session;
   const entry = server.table.find(request);
   if (entry === null && isHttp(request)) {
-    refuseHttp(server, session);
+    refuseHttp(session);
     return;
   }
-  if (server.readiness.loading && entry !== null && isLoggedIn(server, session)) {
-    const outcome = waitsForData(server, session, entry);
+  if (server.readiness.loading && entry !== null && isLoggedIn(session)) {
+    const outcome = waitsForData(session, entry);
     if (outcome === 'waits') session.backpressure.waitAt('loading');
-    else if (outcome !== null) reject(server, session, entry, outcome);
+    else if (outcome !== null) reject(session, entry, outcome);
     if (outcome !== null) return;
   }
-  const refusal = refusalOf(server, session, entry, request);
+  const refusal = refusalOf(session, entry);
   if (refusal !== null) {
-    reject(server, session, entry, refusal);
+    reject(session, entry, refusal);
     return;
   }
   if (server.group.machine.slots.map !== null) {
     const place = checkSlotRouting(session, entry!);
     if (place === 'waits') session.backpressure.waitAt('migration');
-    else if (place !== null) rejectWrongShard(server, session, entry!, place);
+    else if (place !== null) rejectWrongShard(session, entry!, place);
     if (place !== null) return;
   } else if (entry!.mayCrossSlots) {
     recordCrossSlotUse(session, entry!);
   }
-  const gate = server.gates.areOpen ? null : holdingGate(server, session, entry!, request);
+  const gate = server.gates.areOpen ? null : holdingGate(session, entry!);
   if (gate !== null) {
     session.backpressure.waitAt(gate);
     if (gate === 'drain') session.lifecycle.leave();
     return;
   }
   const stale = session.readOnlyMode ? checkStaleness(session, entry!) : null;
-  if (stale === null) routeCommand(server, session, entry!, request);
+  if (stale === null) routeCommand(session, entry!);
   else if (stale === 'waits') session.backpressure.waitAt('staleness');
-  else reject(server, session, entry, stale);
+  else reject(session, entry, stale);
 }
 
-function routeCommand(
-  server: SessionServer,
-  session: Session,
-  entry: CommandEntry,
-  request: RequestDecoder,
-): void {
+function routeCommand(session: Session, entry: CommandEntry): void {
+  const { server, decoder: request } = session;
   const { route } = entry;
   if (session.multi.transaction !== null && !NEVER_QUEUED.has(route)) {
-    queueInTransaction(server, session, entry, request, session.multi.transaction);
+    queueInTransaction(session, entry, session.multi.transaction);
     return;
   }
-  const waiting = entry.waits === null ? null : blockingArguments(server, session, entry, request);
+  const waiting = entry.waits === null ? null : blockingArguments(session, entry);
   const forwards = entry.changesFunctions && forwardsChanges(server);
   if (session.replies.length > 0 && (waiting !== null || forwards || awaitsReplies(entry))) {
     session.backpressure.postpone(HOLD.ORDER);
     return;
   }
   const isLong = session.meanMicros > SLOW_CLIENT_MICROS;
-  if ((isLong || server.slices.over) && !admitToSlice(server, session, entry)) return;
+  if ((isLong || server.slices.over) && !admitToSlice(session, entry)) return;
   const { deletesKeys } = (route === 'exec' && session.multi.transaction) || entry.row;
   if (deletesKeys && postponesDeletion(session, entry)) return;
   session.lastCommand = entry.name;
@@ -142,11 +133,11 @@ function routeCommand(
   // MONITOR shows a script before the commands that it calls.
   const isShown = onCommand !== null && entry.isShown;
   if (isShown && entry.runsScript) onCommand(session, request.arguments());
-  if (waiting !== null) dispatchBlocking(server, session, entry, request, waiting);
-  else if (forwards) dispatchForward(server, session, entry, request);
-  else if (route === 'write') dispatchWrite(server, session, entry, request);
-  else if (route === 'read') dispatchRead(server, session, entry, request);
-  else HANDLERS[route](server, session, entry, request);
+  if (waiting !== null) dispatchBlocking(session, entry, waiting);
+  else if (forwards) dispatchForward(session, entry);
+  else if (route === 'write') dispatchWrite(session, entry);
+  else if (route === 'read') dispatchRead(session, entry);
+  else HANDLERS[route](session, entry);
   if (isShown && !entry.runsScript) onCommand(session, request.arguments());
   // Do not queue more behind a slow read: all reads ahead of a write run at once when it applies.
   // Slow writes have a budget instead, so that a pipeline does not need a commit for each.
@@ -158,8 +149,8 @@ function routeCommand(
  * True if the command may start in this time slice. Otherwise it is postponed, or refused if the
  * client has half-closed. Reads that need a read index wait in the reply queue instead.
  */
-function admitToSlice(server: SessionServer, session: Session, entry: CommandEntry): boolean {
-  const { slices } = server;
+function admitToSlice(session: Session, entry: CommandEntry): boolean {
+  const { slices } = session.server;
   const { route } = entry;
   const writes = session.writes(entry);
   const reads = route === 'read' || route === 'exec';
@@ -170,7 +161,7 @@ function admitToSlice(server: SessionServer, session: Session, entry: CommandEnt
   if (writes && slices.admitsWrite(session)) return true;
   if (!writes && (!runsHere || slices.admits(session, entry.fast))) return true;
   if (session.backpressure.readsRefused && !writes) {
-    reject(server, session, entry, HALF_CLOSED);
+    reject(session, entry, HALF_CLOSED);
   } else {
     session.backpressure.waitForSlice(entry);
     session.backpressure.postpone(HOLD.SLICE);
@@ -184,12 +175,8 @@ function awaitsReplies({ server, immediate, route }: CommandEntry): boolean {
 }
 
 /** The arguments if this is a blocking command; otherwise null. */
-function blockingArguments(
-  server: SessionServer,
-  session: Session,
-  entry: CommandEntry,
-  request: RequestDecoder,
-): string[] | null {
+function blockingArguments(session: Session, entry: CommandEntry): string[] | null {
+  const { server, decoder: request } = session;
   if (server.onWait === null) return null;
   const { keyspace, time } = server.group.machine;
   const args = request.arguments();
@@ -202,18 +189,14 @@ function blockingArguments(
 }
 
 /** The error that keeps a request from being executed or queued, or null. */
-function refusalOf(
-  server: SessionServer,
-  session: Session,
-  entry: CommandEntry | null,
-  request: RequestDecoder,
-): ErrorReply | null {
+function refusalOf(session: Session, entry: CommandEntry | null): ErrorReply | null {
+  const { server, decoder: request } = session;
   if (entry === null) return unknownCommand(server, request);
   if (!arityMatches(entry, request.count)) return wrongArity(entry.name);
-  if (!session.authenticated && !entry.noAuth && needsPassword(server, session)) return NO_AUTH;
+  if (!session.authenticated && !entry.noAuth && needsPassword(session)) return NO_AUTH;
   if (session.multi.transaction !== null && entry.noMulti) return NOT_IN_MULTI;
   if (session.user.permissions !== null) {
-    const denied = denialOf(server, session, entry, request);
+    const denied = denialOf(session, entry);
     if (denied !== null) return denied;
   }
   const { group } = server;
@@ -234,23 +217,19 @@ function refusalOf(
   return null;
 }
 
-function isLoggedIn(server: SessionServer, session: Session): boolean {
-  return session.authenticated || !needsPassword(server, session);
+function isLoggedIn(session: Session): boolean {
+  return session.authenticated || !needsPassword(session);
 }
 
 /** An unauthenticated connection gains access once the password is removed. */
-function needsPassword(server: SessionServer, session: Session): boolean {
-  session.authenticated = server.access.isOpen;
+function needsPassword(session: Session): boolean {
+  session.authenticated = session.server.access.isOpen;
   return !session.authenticated;
 }
 
 /** The error for a command that the user of the connection may not run, or null. */
-function denialOf(
-  server: SessionServer,
-  session: Session,
-  { row }: CommandEntry,
-  request: RequestDecoder,
-): ErrorReply | null {
+function denialOf(session: Session, { row }: CommandEntry): ErrorReply | null {
+  const { server, decoder: request } = session;
   const permissions = session.user.permissions!;
   const args = request.arguments();
   const denial = permissions.denial(row, args, session.db);
@@ -305,13 +284,8 @@ function untilNul(text: string): string {
 }
 
 /** Answers an error to a request that was not executed; a transaction being queued fails. */
-function reject(
-  server: SessionServer,
-  session: Session,
-  entry: CommandEntry | null,
-  error: ErrorReply,
-): void {
-  if (entry !== null) server.executor.reject(entry);
+function reject(session: Session, entry: CommandEntry | null, error: ErrorReply): void {
+  if (entry !== null) session.server.executor.reject(entry);
   if (entry?.route === 'exec') {
     abortExec(session, error);
     return;
@@ -321,27 +295,18 @@ function reject(
 }
 
 /** Refuses a request for another shard. EXEC gets the bare MOVED, so that clients follow it. */
-function rejectWrongShard(
-  server: SessionServer,
-  session: Session,
-  entry: CommandEntry,
-  error: ErrorReply,
-): void {
+function rejectWrongShard(session: Session, entry: CommandEntry, error: ErrorReply): void {
   if (entry.route !== 'exec') {
-    reject(server, session, entry, error);
+    reject(session, entry, error);
     return;
   }
-  server.executor.reject(entry);
+  session.server.executor.reject(entry);
   session.multi.discard();
   session.replies.add(error);
 }
 
-function holdingGate(
-  server: SessionServer,
-  session: Session,
-  entry: CommandEntry,
-  request: RequestDecoder,
-): GateName | null {
+function holdingGate(session: Session, entry: CommandEntry): GateName | null {
+  const { server, decoder: request } = session;
   const { gates, group } = server;
   const { scripting } = group.machine;
   const writes = (args: readonly string[]): boolean => scripting?.isReadOnly(args) !== true;
@@ -352,33 +317,24 @@ function holdingGate(
   return gates.holding(entry, mayWrite, session);
 }
 
-function queueInTransaction(
-  server: SessionServer,
-  session: Session,
-  entry: CommandEntry,
-  request: RequestDecoder,
-  transaction: Transaction,
-): void {
+function queueInTransaction(session: Session, entry: CommandEntry, transaction: Transaction): void {
+  const { server, decoder: request } = session;
   session.lastCommand = entry.name;
   const moved = withClusterTimes(server, entry, request);
   const { chunk, start, end } = moved ?? request;
   if (transaction.failed || transaction.queue(entry, chunk, start, end)) {
     session.replies.add(QUEUED);
   } else {
-    reject(server, session, entry, TRANSACTION_TOO_LARGE);
+    reject(session, entry, TRANSACTION_TOO_LARGE);
   }
 }
 
 // One handler per route.
 
-function dispatchRead(
-  server: SessionServer,
-  session: Session,
-  entry: CommandEntry,
-  request: RequestDecoder,
-): void {
+function dispatchRead(session: Session, entry: CommandEntry): void {
+  const { server, decoder: request } = session;
   const args = request.arguments();
-  const task = session.observer === null ? null : observedRead(server, session, entry, args);
+  const task = session.observer === null ? null : observedRead(session, entry, args);
   const { db, readOnlyMode } = session;
   if (session.canReadNow) {
     session.send(task === null ? server.executor.read(session, entry, args, db, true) : task());
@@ -388,26 +344,18 @@ function dispatchRead(
 }
 
 /** Kept separate so that the hot path allocates no closure. */
-function observedRead(
-  { executor }: SessionServer,
-  session: Session,
-  entry: CommandEntry,
-  args: readonly string[],
-): () => Reply {
+function observedRead(session: Session, entry: CommandEntry, args: readonly string[]): () => Reply {
   const { db, observer } = session;
+  const { executor } = session.server;
   return executor.observed(observer!, () => executor.read(session, entry, args, db));
 }
 
-function dispatchWrite(
-  server: SessionServer,
-  session: Session,
-  entry: CommandEntry,
-  request: RequestDecoder,
-): void {
+function dispatchWrite(session: Session, entry: CommandEntry): void {
+  const { server, decoder: request } = session;
   const refusal = writeRefusal(server, entry);
   if (refusal !== null) {
     if (entry.runsScript && refusal === server.tooFewReplicas) {
-      runWithoutWrites(server, session, entry, request);
+      runWithoutWrites(session, entry);
       return;
     }
     server.executor.reject(entry);
@@ -423,15 +371,11 @@ function dispatchWrite(
   reportPushes(proposal, request);
 }
 
-function dispatchForward(
-  server: SessionServer,
-  session: Session,
-  entry: CommandEntry,
-  request: RequestDecoder,
-): void {
+function dispatchForward(session: Session, entry: CommandEntry): void {
+  const { server, decoder: request } = session;
   const refusal = writeRefusal(server, entry);
   if (refusal !== null) {
-    reject(server, session, entry, refusal);
+    reject(session, entry, refusal);
     return;
   }
   const args = request.arguments();
@@ -451,13 +395,8 @@ function writeRefusal(
 }
 
 /** A script that may write runs as a read while writes are refused. */
-function runWithoutWrites(
-  server: SessionServer,
-  session: Session,
-  { name }: CommandEntry,
-  request: RequestDecoder,
-): void {
-  const { db, readOnlyMode } = session;
+function runWithoutWrites(session: Session, { name }: CommandEntry): void {
+  const { server, decoder: request, db, readOnlyMode } = session;
   const entry = server.table.named(`${name}_ro`);
   const args = request.arguments();
   const run = (): Reply => {
@@ -482,20 +421,15 @@ function withClusterTimes(
   return { chunk, start: 0, end: chunk.length };
 }
 
-function dispatchBlocking(
-  server: SessionServer,
-  session: Session,
-  entry: CommandEntry,
-  request: RequestDecoder,
-  args: readonly string[],
-): void {
+function dispatchBlocking(session: Session, entry: CommandEntry, args: readonly string[]): void {
+  const { server, decoder: request } = session;
   // The client has probably disconnected, so a popped element would be lost.
   if (session.inputEnded) {
     session.close('soon');
     return;
   }
   if (entry.route === 'write' && writeRefusal(server, entry) !== null) {
-    dispatchWrite(server, session, entry, request);
+    dispatchWrite(session, entry);
     return;
   }
   server.executor.record(session, entry, 0, false, null);
@@ -505,12 +439,8 @@ function dispatchBlocking(
   server.onWait!(session, entry.data!, args);
 }
 
-function dispatchServer(
-  server: SessionServer,
-  session: Session,
-  entry: CommandEntry,
-  request: RequestDecoder,
-): void {
+function dispatchServer(session: Session, entry: CommandEntry): void {
+  const { server, decoder: request } = session;
   const args = request.arguments();
   session.runningBytes = request.end - request.start;
   const result = server.executor.runServerCommand(session, entry, args);
@@ -524,7 +454,7 @@ function isHttp(request: RequestDecoder): boolean {
   return /^(?:post|host:)$/i.test(request.argument(0));
 }
 
-function refuseHttp(server: SessionServer, session: Session): void {
-  server.warn(`closing ${session.remote}: it sent an HTTP request to the Redis port`);
+function refuseHttp(session: Session): void {
+  session.server.warn(`closing ${session.remote}: it sent an HTTP request to the Redis port`);
   session.close('now');
 }

@@ -13,11 +13,8 @@ export const LOADING = new ErrorReply(
 );
 
 /** Whether the command waits or is refused; null if it can be dispatched. */
-export function waitsForData(
-  server: SessionServer,
-  session: Session,
-  entry: CommandEntry,
-): ErrorReply | 'waits' | null {
+export function waitsForData(session: Session, entry: CommandEntry): ErrorReply | 'waits' | null {
+  const { server } = session;
   if (server.readiness.opening) {
     if (entry.withoutGroup) return null;
   } else if (mayRunWhileLoading(server, entry) || !server.readiness.isLoading) {

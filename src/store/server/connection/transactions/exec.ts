@@ -2,14 +2,13 @@
 // write, and reads on this node otherwise.
 
 import { execAbort } from '../../../commands/errors.js';
-import type { RequestDecoder } from '../../../resp/decoder.js';
 import { ErrorReply, NULL_ARRAY, OK, type Reply } from '../../../resp/reply.js';
 import type { CommandEntry } from '../dispatch/command-table.js';
 import { Proposal } from '../dispatch/proposal.js';
 import { reportPushes } from '../dispatch/pushes.js';
 import { redirectionOf } from '../dispatch/slot-routing.js';
 import { HOLD } from '../io/backpressure.js';
-import type { Session, SessionServer } from '../session.js';
+import type { Session } from '../session.js';
 import { Transaction } from './transaction.js';
 import { WatchedProposal } from './watched-proposal.js';
 
@@ -35,50 +34,33 @@ function runOrQueueRead(
   else session.replies.addRead(entry, [], db, readOnlyMode, held, run);
 }
 
-function recordAndReply(
-  server: SessionServer,
-  session: Session,
-  entry: CommandEntry,
-  reply: Reply,
-): void {
-  server.executor.record(session, entry, 0, reply instanceof ErrorReply, null);
+function recordAndReply(session: Session, entry: CommandEntry, reply: Reply): void {
+  session.server.executor.record(session, entry, 0, reply instanceof ErrorReply, null);
   session.replies.add(reply);
 }
 
-export function dispatchMulti(
-  server: SessionServer,
-  session: Session,
-  entry: CommandEntry,
-  request: RequestDecoder,
-): void {
+export function dispatchMulti(session: Session, entry: CommandEntry): void {
+  const { server, decoder: request } = session;
   if (session.multi.transaction !== null) {
-    recordAndReply(server, session, entry, NESTED_MULTI);
+    recordAndReply(session, entry, NESTED_MULTI);
     return;
   }
   const { chunk, start, end } = request;
   const { commandMax } = server.requestLimits;
   session.multi.transaction = new Transaction(session.db, chunk, start, end, commandMax);
-  recordAndReply(server, session, entry, OK);
+  recordAndReply(session, entry, OK);
 }
 
-export function dispatchDiscard(
-  server: SessionServer,
-  session: Session,
-  entry: CommandEntry,
-): void {
+export function dispatchDiscard(session: Session, entry: CommandEntry): void {
   const reply = session.multi.transaction === null ? DISCARD_WITHOUT_MULTI : OK;
   if (reply === OK) session.multi.discard();
-  recordAndReply(server, session, entry, reply);
+  recordAndReply(session, entry, reply);
 }
 
-export function dispatchWatch(
-  server: SessionServer,
-  session: Session,
-  entry: CommandEntry,
-  request: RequestDecoder,
-): void {
+export function dispatchWatch(session: Session, entry: CommandEntry): void {
+  const { server, decoder: request } = session;
   if (session.multi.transaction !== null) {
-    recordAndReply(server, session, entry, WATCH_IN_MULTI);
+    recordAndReply(session, entry, WATCH_IN_MULTI);
     return;
   }
   const { db } = session;
@@ -95,26 +77,22 @@ export function dispatchWatch(
   if (session.replies.length > 0) session.backpressure.hold(HOLD.ORDER);
 }
 
-export function dispatchExec(
-  server: SessionServer,
-  session: Session,
-  entry: CommandEntry,
-  request: RequestDecoder,
-): void {
+export function dispatchExec(session: Session, entry: CommandEntry): void {
+  const { server } = session;
   const { transaction, watch } = session.multi;
   if (transaction === null) {
-    recordAndReply(server, session, entry, EXEC_WITHOUT_MULTI);
+    recordAndReply(session, entry, EXEC_WITHOUT_MULTI);
   } else if (transaction.failed) {
     session.multi.discard();
-    recordAndReply(server, session, entry, ABORTED);
+    recordAndReply(session, entry, ABORTED);
   } else if (watch !== null && server.watches.isTouched(watch, server.executor.now)) {
     session.multi.discard();
-    recordAndReply(server, session, entry, NULL_ARRAY);
+    recordAndReply(session, entry, NULL_ARRAY);
   } else {
     const { onCommand } = server;
     if (onCommand !== null) transaction.forEachShown((args) => onCommand(session, args));
-    if (transaction.mayWrite) execThroughLog(server, session, entry, request, transaction);
-    else execLocally(server, session, entry, transaction);
+    if (transaction.mayWrite) execThroughLog(session, entry, transaction);
+    else execLocally(session, entry, transaction);
     if (transaction.selects && session.replies.length > 0) session.backpressure.hold(HOLD.ORDER);
   }
 }
@@ -125,13 +103,8 @@ export function abortExec(session: Session, error: ErrorReply): void {
   session.replies.add(execAbort(error));
 }
 
-function execThroughLog(
-  server: SessionServer,
-  session: Session,
-  entry: CommandEntry,
-  request: RequestDecoder,
-  transaction: Transaction,
-): void {
+function execThroughLog(session: Session, entry: CommandEntry, transaction: Transaction): void {
+  const { server, decoder: request } = session;
   const refusal = server.group.refusal() ?? (transaction.writes ? server.tooFewReplicas : null);
   if (refusal !== null) {
     server.executor.reject(entry);
@@ -152,12 +125,8 @@ function execThroughLog(
   if (watchIndex > 0) session.backpressure.hold(HOLD.ORDER);
 }
 
-function execLocally(
-  server: SessionServer,
-  session: Session,
-  entry: CommandEntry,
-  transaction: Transaction,
-): void {
+function execLocally(session: Session, entry: CommandEntry, transaction: Transaction): void {
+  const { server } = session;
   const { executor, watches } = server;
   session.multi.transaction = null;
   const isWatched = session.multi.watch !== null;
