@@ -5,7 +5,7 @@ import { keySlot, SLOTS } from '../../../base/key-slot.js';
 import { sha1Hex } from '../../../base/sha1.js';
 import { waitUntil } from '../../../platform/wait-until.js';
 import { integer } from '../../commands/arguments.js';
-import type { CommandFacts, CommandFlag } from '../../commands/spec.js';
+import type { Args, CommandFacts, CommandFlag } from '../../commands/spec.js';
 import {
   MapReply,
   mapReply,
@@ -48,12 +48,12 @@ function ownMembers(server: Server, client: Client): readonly ViewedMember[] {
  * Refuses to route clients without a primary, so that they ask the next node. A sharded cluster
  * answers anyway, because the client may know no other way to the remaining shards.
  */
-function routing(answer: ClusterHandler): Serve {
-  return (client, args, server) => {
+function routing(answer: (server: Server, client: Client) => Reply): Serve {
+  return (client, _args, server) => {
     if (!isInClusterMode(server)) return CLUSTER_DISABLED;
     const { clock, group, readiness, topology } = server;
     const canRoute = (): boolean => group.machine.slots.map !== null || topology.primary !== null;
-    const reply = (): Reply => (canRoute() ? answer(server, client, args) : NO_PRIMARY);
+    const reply = (): Reply => (canRoute() ? answer(server, client) : NO_PRIMARY);
     const isDecided = (): boolean => canRoute() || !readiness.isLoading;
     if (isDecided() || client.inMulti) return reply();
     // An application may start together with the cluster, and its other commands would wait too.
@@ -131,18 +131,27 @@ function shardNodeLines({ members, ranges, hasPrimary }: ViewedShard, epoch: num
   });
 }
 
-function nodeLines(server: Server, client: Client): string[] {
+function clusterNodes(client: Client, _args: Args, server: Server): Reply {
   const { term } = server.group.status();
-  return shardsSeenBy(server, client).flatMap((shard) => shardNodeLines(shard, term));
+  const lines = shardsSeenBy(server, client).flatMap((shard) => shardNodeLines(shard, term));
+  return new VerbatimReply('txt', lines.map((line) => `${line}\n`).join(''));
 }
 
-function info(server: Server): Reply {
-  const fields = clusterInfo(server);
-  return verbatimText(Object.entries(fields).map(([name, value]) => `${name}:${value}\r\n`));
-}
-
-function verbatimText(lines: readonly string[]): Reply {
+function info(_client: Client, _args: Args, server: Server): Reply {
+  const lines = Object.entries(clusterInfo(server)).map(([name, value]) => `${name}:${value}\r\n`);
   return new VerbatimReply('txt', lines.join(''));
+}
+
+function myId(client: Client, _args: Args, server: Server): Reply {
+  return ownMembers(server, client).find(({ isSelf }) => isSelf)!.name;
+}
+
+function myShardId(_client: Client, _args: Args, { group }: Server): Reply {
+  return sha1Hex(group.membership().clusterId);
+}
+
+function bumpEpoch(_client: Client, _args: Args, { group }: Server): Reply {
+  return new SimpleString(`STILL ${group.status().term}`);
 }
 
 function keysInSlot(server: Server, slotText: string): string[] {
@@ -153,14 +162,18 @@ function keysInSlot(server: Server, slotText: string): string[] {
   return keys.filter((key) => keySlot(key) === slot);
 }
 
-function getKeysInSlot(server: Server, _client: Client, args: readonly string[]): Reply {
+function countKeysInSlot(_client: Client, args: Args, server: Server): Reply {
+  return keysInSlot(server, args[2]!).length;
+}
+
+function getKeysInSlot(_client: Client, args: Args, server: Server): Reply {
   const [, , slot, countText] = args;
   const count = integer(countText!, BAD_COUNT);
   if (count < 0) throw BAD_COUNT;
   return keysInSlot(server, slot!).slice(0, count);
 }
 
-function replicas(server: Server, client: Client, [, , id]: readonly string[]): Reply {
+function replicas(client: Client, [, , id]: Args, server: Server): Reply {
   const wanted = id!.toLowerCase();
   const all = shardsSeenBy(server, client);
   const shard = all.find(({ members }) => members.some(({ name }) => name === wanted));
@@ -171,14 +184,14 @@ function replicas(server: Server, client: Client, [, , id]: readonly string[]): 
 }
 
 /** The connections that this node has opened to other members. */
-function clusterLinks(server: Server, client: Client): Reply {
+function clusterLinks(client: Client, _args: Args, server: Server): Reply {
   return ownMembers(server, client)
     .filter(({ isSelf, hasLink }) => hasLink && !isSelf)
     .map(({ name }) => mapReply({ direction: 'to', node: name }));
 }
 
 /** Returns 0 or 1, because members do not exchange failure reports. */
-function countFailureReports(server: Server, client: Client, args: readonly string[]): Reply {
+function countFailureReports(client: Client, args: Args, server: Server): Reply {
   const wanted = args[2]!.toLowerCase();
   const member = shardsSeenBy(server, client)
     .flatMap(({ members }) => members)
@@ -187,17 +200,17 @@ function countFailureReports(server: Server, client: Client, args: readonly stri
   return member.isAdvertised ? 0 : 1;
 }
 
-type ClusterHandler = (server: Server, client: Client, args: readonly string[]) => Reply;
-
 const QUERY_FLAGS: readonly CommandFlag[] = ['stale'];
 const ADMIN_QUERY_FLAGS: readonly CommandFlag[] = ['admin', 'stale'];
 const CHANGE_FLAGS: readonly CommandFlag[] = ['admin', 'stale', 'no_async_loading'];
 const NONDETERMINISTIC: Partial<CommandFacts> = { tips: ['nondeterministic_output'] };
 
-function clusterOnly(answer: ClusterHandler): Serve {
-  return (client, args, server) =>
-    isInClusterMode(server) ? answer(server, client, args) : CLUSTER_DISABLED;
-}
+/** Defines a subcommand that is refused outside Cluster mode. */
+const clusterRow: typeof row = (name, arity, flags, answer, facts) => {
+  const serve: Serve = (client, args, server) =>
+    isInClusterMode(server) ? answer(client, args, server) : CLUSTER_DISABLED;
+  return row(name, arity, flags, serve, facts);
+};
 
 const meet: Serve = (client, args, server) => {
   if (server.group.machine.slots.map !== null) return meetShard(client, args, server);
@@ -209,22 +222,14 @@ const supportedCommands: readonly ServerCommand[] = [
     audited: true,
     docs: ['3.0.0', 'O(1)', 'Tells this shard the new address of another shard.'],
   }),
-  row('cluster|info', 2, QUERY_FLAGS, clusterOnly(info), {
+  clusterRow('cluster|info', 2, QUERY_FLAGS, info, {
     ...NONDETERMINISTIC,
     docs: ['3.0.0', 'O(1)', 'Returns the state of the cluster.'],
   }),
-  row(
-    'cluster|nodes',
-    2,
-    QUERY_FLAGS,
-    clusterOnly((server, client) =>
-      verbatimText(nodeLines(server, client).map((line) => `${line}\n`)),
-    ),
-    {
-      ...NONDETERMINISTIC,
-      docs: ['3.0.0', 'O(N), N members', 'Lists the members in the format of nodes.conf.'],
-    },
-  ),
+  clusterRow('cluster|nodes', 2, QUERY_FLAGS, clusterNodes, {
+    ...NONDETERMINISTIC,
+    docs: ['3.0.0', 'O(N), N members', 'Lists the members in the format of nodes.conf.'],
+  }),
   row('cluster|slots', 2, ALWAYS, routing(clusterSlots), {
     ...NONDETERMINISTIC,
     docs: ['3.0.0', 'O(N), N members', 'Lists the slot ranges with their leader and followers.'],
@@ -233,67 +238,37 @@ const supportedCommands: readonly ServerCommand[] = [
     ...NONDETERMINISTIC,
     docs: ['7.0.0', 'O(N), N members', 'Describes the shards and their members.'],
   }),
-  row(
-    'cluster|myid',
-    2,
-    QUERY_FLAGS,
-    clusterOnly((server, client) => ownMembers(server, client).find(({ isSelf }) => isSelf)!.name),
-    {
-      docs: ['3.0.0', 'O(1)', 'Returns the id of this node.'],
-    },
-  ),
-  row(
-    'cluster|myshardid',
-    2,
-    QUERY_FLAGS,
-    clusterOnly(({ group }) => sha1Hex(group.membership().clusterId)),
-    {
-      ...NONDETERMINISTIC,
-      docs: ['7.2.0', 'O(1)', 'Returns the id of the shard of this node.'],
-    },
-  ),
-  row(
-    'cluster|keyslot',
-    3,
-    QUERY_FLAGS,
-    clusterOnly((_server, _client, args) => keySlot(args[2]!)),
-    {
-      docs: ['3.0.0', 'O(N), N bytes', 'Returns the slot of a key.'],
-    },
-  ),
-  row(
-    'cluster|countkeysinslot',
-    3,
-    QUERY_FLAGS,
-    clusterOnly((server, _client, args) => keysInSlot(server, args[2]!).length),
-    {
-      docs: ['3.0.0', 'O(N), N keys in the database', 'Counts the keys of a slot.'],
-    },
-  ),
-  row('cluster|getkeysinslot', 4, QUERY_FLAGS, clusterOnly(getKeysInSlot), {
+  clusterRow('cluster|myid', 2, QUERY_FLAGS, myId, {
+    docs: ['3.0.0', 'O(1)', 'Returns the id of this node.'],
+  }),
+  clusterRow('cluster|myshardid', 2, QUERY_FLAGS, myShardId, {
+    ...NONDETERMINISTIC,
+    docs: ['7.2.0', 'O(1)', 'Returns the id of the shard of this node.'],
+  }),
+  clusterRow('cluster|keyslot', 3, QUERY_FLAGS, (_client, args) => keySlot(args[2]!), {
+    docs: ['3.0.0', 'O(N), N bytes', 'Returns the slot of a key.'],
+  }),
+  clusterRow('cluster|countkeysinslot', 3, QUERY_FLAGS, countKeysInSlot, {
+    docs: ['3.0.0', 'O(N), N keys in the database', 'Counts the keys of a slot.'],
+  }),
+  clusterRow('cluster|getkeysinslot', 4, QUERY_FLAGS, getKeysInSlot, {
     ...NONDETERMINISTIC,
     docs: ['3.0.0', 'O(N), N keys in the database', 'Returns keys of a slot.'],
   }),
-  row('cluster|links', 2, QUERY_FLAGS, clusterOnly(clusterLinks), {
+  clusterRow('cluster|links', 2, QUERY_FLAGS, clusterLinks, {
     ...NONDETERMINISTIC,
     docs: ['7.0.0', 'O(N), N members', 'Lists the members that this node is connected to.'],
   }),
-  row('cluster|count-failure-reports', 3, ADMIN_QUERY_FLAGS, clusterOnly(countFailureReports), {
+  clusterRow('cluster|count-failure-reports', 3, ADMIN_QUERY_FLAGS, countFailureReports, {
     ...NONDETERMINISTIC,
     docs: ['3.0.0', 'O(N), N members', 'Returns 1 if this node is not connected to a member.'],
   }),
-  row(
-    'cluster|bumpepoch',
-    2,
-    CHANGE_FLAGS,
-    clusterOnly(({ group }) => new SimpleString(`STILL ${group.status().term}`)),
-    {
-      ...NONDETERMINISTIC,
-      docs: ['3.0.0', 'O(1)', 'Returns the Raft term as the epoch, without changing it.'],
-    },
-  ),
+  clusterRow('cluster|bumpepoch', 2, CHANGE_FLAGS, bumpEpoch, {
+    ...NONDETERMINISTIC,
+    docs: ['3.0.0', 'O(1)', 'Returns the Raft term as the epoch, without changing it.'],
+  }),
   ...['replicas', 'slaves'].map((name) =>
-    row(`cluster|${name}`, 3, ADMIN_QUERY_FLAGS, clusterOnly(replicas), {
+    clusterRow(`cluster|${name}`, 3, ADMIN_QUERY_FLAGS, replicas, {
       ...NONDETERMINISTIC,
       docs: [name === 'slaves' ? '3.0.0' : '5.0.0', 'O(N), N members', 'Lists the replicas.'],
     }),
@@ -325,15 +300,9 @@ const UNSUPPORTED_COMMANDS: readonly UnsupportedRow[] = [
 export const clusterCommands: readonly ServerCommand[] = [
   ...supportedCommands,
   ...UNSUPPORTED_COMMANDS.map(([name, arity, flags, since]) =>
-    row(
-      `cluster|${name}`,
-      arity,
-      flags,
-      clusterOnly(() => UNSUPPORTED_CHANGE),
-      {
-        docs: [since, 'O(1)', 'Always fails: GROUPS moves slots, and RAFT changes members.'],
-      },
-    ),
+    clusterRow(`cluster|${name}`, arity, flags, () => UNSUPPORTED_CHANGE, {
+      docs: [since, 'O(1)', 'Always fails: GROUPS moves slots, and RAFT changes members.'],
+    }),
   ),
   row('asking', 1, ['fast'], () => OK, {
     categories: ['+connection'],
