@@ -1,12 +1,14 @@
 // A metric definition: name, type, help text, and a function that reads its values at each scrape.
 
-import type { GroupStatus, Latencies } from '../replica/group.js';
+import { assert } from '../../base/assert.js';
+import type { GroupStatus, Latencies, MembershipStatus } from '../replica/group.js';
 import type { Server } from '../server/server.js';
 
-/** Data of one scrape. Status and INFO are read once for all metrics. */
+/** Data of one scrape. Status, membership and INFO are read once for all metrics. */
 export interface ScrapeData {
   readonly server: Server;
   readonly status: GroupStatus;
+  readonly membership: MembershipStatus;
   readonly latencies: Latencies;
   /** The fields of INFO without arguments. */
   readonly info: ReadonlyMap<string, string | number>;
@@ -32,6 +34,18 @@ export function gauge(name: string, help: string, value: ValueReader): MetricRow
 
 export function counter(name: string, help: string, value: ValueReader): MetricRow {
   return { name, help, kind: 'counter', read: (sample, emit) => emit(value(sample)) };
+}
+
+/** A metric whose value is a field that INFO always has. */
+export function infoGauge(name: string, help: string, field: string): MetricRow {
+  return gauge(name, help, ({ info }) => {
+    assert(info.has(field), `INFO has the field ${field}`);
+    return Number(info.get(field));
+  });
+}
+
+export function infoCounter(name: string, help: string, field: string): MetricRow {
+  return { ...infoGauge(name, help, field), kind: 'counter' };
 }
 
 /** Renders the metric in the Prometheus text format. */

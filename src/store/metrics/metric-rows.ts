@@ -5,8 +5,8 @@ import { SLOTS } from '../../base/key-slot.js';
 import type { Latencies } from '../replica/group.js';
 import { certificateDaysLeft } from '../server/info/process.js';
 import type { Server } from '../server/server.js';
-import { counter, gauge, type MetricRow } from './metric-row.js';
-import { REDIS_ROWS } from './redis-rows.js';
+import { counter, gauge, infoCounter, infoGauge, type MetricRow } from './metric-row.js';
+import { errorCounter, REDIS_ROWS } from './redis-rows.js';
 
 const SECONDS_PER_MICROSECOND = 1e-6;
 
@@ -28,135 +28,93 @@ function latencySummary(name: string, what: string, stage: keyof Latencies): Met
 
 const SERVER_METRICS: readonly MetricRow[] = [
   gauge('valkey_up', '1: the server is up', () => 1),
-  gauge('valkey_uptime_in_seconds', 'Seconds since start', ({ server }) =>
-    Math.floor((server.clock.monotonic() - server.stats.startedAt) / 1000),
-  ),
-  gauge('valkey_connected_clients', 'Open client connections', ({ server }) => server.clients.size),
-  gauge(
+  infoGauge('valkey_uptime_in_seconds', 'Seconds since start', 'uptime_in_seconds'),
+  infoGauge('valkey_connected_clients', 'Open client connections', 'connected_clients'),
+  infoGauge(
     'valkey_used_memory_bytes',
     'Size of keys and values, as used_memory in INFO',
-    ({ server }) => server.group.machine.keyspace.bytes,
+    'used_memory',
   ),
-  gauge(
-    'valkey_maxmemory_bytes',
-    'Limit for the data set; 0: none',
-    ({ server }) => server.settings.values.maxmemory,
-  ),
-  gauge(
+  infoGauge('valkey_maxmemory_bytes', 'Limit for the data set; 0: none', 'maxmemory'),
+  infoGauge(
     'helios_memory_capacity_bytes',
     'Size of keys and values that fits on this node',
-    ({ server }) => server.group.capacities.own,
+    'memory_capacity',
   ),
-  gauge(
+  infoGauge(
     'helios_memory_hard_limit_bytes',
     'Smallest capacity among the voters',
-    ({ server }) => server.group.capacities.hardLimit,
+    'memory_hard_limit',
   ),
-  gauge('helios_memory_full', '1 while writes that add data are refused', ({ server }) =>
-    Number(server.group.entries.outOfMemory),
-  ),
-  gauge(
+  infoGauge('helios_memory_full', '1 while writes that add data are refused', 'memory_full'),
+  infoGauge(
     'helios_external_values',
     'Mail bodies and envelopes that may be kept on disk',
-    ({ server }) => server.group.machine.keyspace.total.externalCount,
+    'external_values',
   ),
-  gauge(
+  infoGauge(
     'helios_external_bytes',
     'Disk space that queued mail needs in the value file',
-    ({ server }) => server.group.machine.keyspace.externalBytes,
+    'external_bytes',
   ),
-  gauge(
+  infoGauge(
     'helios_disk_capacity_bytes',
     'Size of queued mail that fits on the disk of this node',
-    ({ server }) => server.group.capacities.ownDisk,
+    'disk_capacity',
   ),
-  gauge(
+  infoGauge(
     'helios_disk_hard_limit_bytes',
     'Smallest disk capacity among the voters; mail beyond it counts as memory',
-    ({ server }) => server.group.machine.keyspace.diskLimit,
+    'disk_hard_limit',
   ),
-  gauge(
-    'helios_value_file_bytes',
-    'Size of the value file',
-    ({ server }) => server.group.valueFileBytes,
-  ),
-  gauge(
+  infoGauge('helios_value_file_bytes', 'Size of the value file', 'value_file_bytes'),
+  infoGauge(
     'helios_value_buffer_bytes',
     'Queued mail that is in memory instead of the value file',
-    ({ server }) => server.group.machine.keyspace.externalValues.bufferedBytes,
+    'value_buffer_bytes',
   ),
-  gauge('helios_value_file_failing', '1 while the value file cannot be written', ({ server }) =>
-    Number(server.group.machine.keyspace.externalValues.isFailing),
+  infoGauge(
+    'helios_value_file_failing',
+    '1 while the value file cannot be written',
+    'value_file_failing',
   ),
-  gauge(
+  infoGauge(
     'helios_value_file_missing',
     'Values that fit neither on disk nor in memory; above 0, clients are refused',
-    ({ server }) => server.group.machine.keyspace.externalValues.dropped,
+    'value_file_missing',
   ),
-  gauge(
+  infoGauge(
     'helios_dataset_bytes',
     'Size of keys and values, which maxmemory limits',
-    ({ server }) => server.group.machine.keyspace.bytes,
+    'used_memory',
   ),
-  counter(
-    'valkey_commands_processed_total',
-    'Commands executed',
-    ({ server }) => server.stats.commandsProcessed,
-  ),
-  counter(
+  infoCounter('valkey_commands_processed_total', 'Commands executed', 'total_commands_processed'),
+  infoCounter(
     'valkey_connections_received_total',
     'Connections accepted',
-    ({ server }) => server.stats.connectionsReceived,
+    'total_connections_received',
   ),
-  counter(
-    'valkey_rejected_connections_total',
-    'Connections refused',
-    ({ server }) => server.stats.connectionsRejected,
-  ),
-  counter(
-    'valkey_net_input_bytes_total',
-    'Bytes from clients',
-    ({ server }) => server.stats.bytesIn,
-  ),
-  counter(
-    'valkey_net_output_bytes_total',
-    'Bytes to clients',
-    ({ server }) => server.stats.bytesOut,
-  ),
-  counter(
-    'valkey_keyspace_hits_total',
-    'Lookups that found a key',
-    ({ server }) => server.group.machine.keyspace.stats.hits,
-  ),
-  counter(
-    'valkey_keyspace_misses_total',
-    'Lookups that found no key',
-    ({ server }) => server.group.machine.keyspace.stats.misses,
-  ),
-  counter(
-    'valkey_expired_keys_total',
-    'Keys removed because they expired',
-    ({ server }) => server.group.machine.keyspace.stats.expired,
-  ),
-  counter(
-    'valkey_evicted_keys_total',
-    'Keys evicted because of maxmemory',
-    ({ server }) => server.group.machine.keyspace.stats.evicted,
-  ),
-  counter(
+  infoCounter('valkey_rejected_connections_total', 'Connections refused', 'rejected_connections'),
+  infoCounter('valkey_net_input_bytes_total', 'Bytes from clients', 'total_net_input_bytes'),
+  infoCounter('valkey_net_output_bytes_total', 'Bytes to clients', 'total_net_output_bytes'),
+  infoCounter('valkey_keyspace_hits_total', 'Lookups that found a key', 'keyspace_hits'),
+  infoCounter('valkey_keyspace_misses_total', 'Lookups that found no key', 'keyspace_misses'),
+  infoCounter('valkey_expired_keys_total', 'Keys removed because they expired', 'expired_keys'),
+  infoCounter('valkey_evicted_keys_total', 'Keys evicted because of maxmemory', 'evicted_keys'),
+  infoCounter(
     'helios_pops_returned_total',
     'Popped elements that returned to their key; every member counts them',
-    ({ server }) => server.group.machine.keptPops.stats.returned,
+    'pops_returned',
   ),
-  counter(
+  infoCounter(
     'helios_pops_dropped_total',
     'Popped elements that could not return, as when their key had another type',
-    ({ server }) => server.group.machine.keptPops.stats.dropped,
+    'pops_dropped',
   ),
-  gauge(
+  infoGauge(
     'helios_pops_unconfirmed',
     'Popped elements whose reply is not confirmed yet',
-    ({ server }) => server.group.machine.keptPops.size,
+    'pops_unconfirmed',
   ),
   {
     name: 'valkey_commands_total',
@@ -166,14 +124,7 @@ const SERVER_METRICS: readonly MetricRow[] = [
       for (const [cmd, { calls }] of server.stats.commands) emit(calls, { cmd });
     },
   },
-  {
-    name: 'valkey_errors_total',
-    help: 'Error replies by error code',
-    kind: 'counter',
-    read({ server }, emit) {
-      for (const [err, count] of server.stats.errors) emit(count, { err });
-    },
-  },
+  errorCounter('valkey_errors_total'),
   {
     name: 'helios_certificate_days_left',
     help: 'Days until the TLS certificate expires',
@@ -228,37 +179,31 @@ const RAFT_METRICS: readonly MetricRow[] = [
   gauge('helios_raft_last_index', 'Last entry of the log', ({ status }) => status.lastIndex),
   gauge('helios_raft_first_index', 'First entry of the log', ({ status }) => status.firstIndex),
   gauge('helios_raft_voters', 'Voting members', ({ status }) => status.voters),
-  counter(
-    'helios_raft_elections_total',
-    'Elections started by this node',
-    ({ status }) => status.elections,
-  ),
+  infoCounter('helios_raft_elections_total', 'Elections started by this node', 'raft_elections'),
   gauge('helios_raft_lease_held', '1: this node holds the read lease', ({ status }) =>
     status.lease.state === 'held' ? 1 : 0,
   ),
-  gauge('helios_behind', '1: this node is catching up and refuses clients', ({ status }) =>
-    status.behind ? 1 : 0,
-  ),
+  infoGauge('helios_behind', '1: this node is catching up and refuses clients', 'raft_behind'),
   gauge(
     'helios_quarantined',
     "1: this node's data differs from the quorum's",
-    ({ status, server }) =>
-      status.integrity.quarantine === '' && server.group.membership().fence !== 'diverged' ? 0 : 1,
+    ({ status, membership }) =>
+      status.integrity.quarantine === '' && membership.fence !== 'diverged' ? 0 : 1,
   ),
-  gauge(
+  infoGauge(
     'helios_checkpoint_index',
     'Newest index at which members compare their data',
-    ({ status }) => status.integrity.checkpoint,
+    'raft_checkpoint_index',
   ),
-  counter(
+  infoCounter(
     'helios_digest_mismatches_total',
     "Checkpoints at which this node's data differed from the quorum's",
-    ({ status }) => status.integrity.mismatches,
+    'raft_digest_mismatches',
   ),
-  counter(
+  infoCounter(
     'helios_digest_splits_total',
     'Checkpoints at which no quorum had the same data',
-    ({ status }) => status.integrity.splits,
+    'raft_digest_splits',
   ),
   {
     name: 'helios_peer_refused_total',
@@ -298,16 +243,16 @@ const RAFT_METRICS: readonly MetricRow[] = [
     name: 'helios_raft_member_info',
     help: '1 for each member, with its zone and role',
     kind: 'gauge',
-    read: ({ server }, emit) => {
-      for (const { id, zone = '', role } of server.group.membership().members) {
+    read: ({ membership }, emit) => {
+      for (const { id, zone = '', role } of membership.members) {
         emit(1, { member: id, member_zone: zone, role });
       }
     },
   },
-  gauge(
+  infoGauge(
     'helios_raft_replication_factor',
     'Target number of voters; 0: every member votes',
-    ({ info }) => Number(info.get('raft_replication_factor') ?? 0),
+    'raft_replication_factor',
   ),
   {
     name: 'helios_raft_peer_connected',
@@ -317,21 +262,23 @@ const RAFT_METRICS: readonly MetricRow[] = [
       for (const { id, connected } of status.peers) emit(connected ? 1 : 0, { peer: id });
     },
   },
-  gauge('helios_disk_full', '1: less free space than disk_free_min', ({ status }) =>
-    Number(status.disk.full),
-  ),
+  infoGauge('helios_disk_full', '1: less free space than disk_free_min', 'helios_disk_full'),
   gauge(
     'helios_disk_low',
     '1: this disk is low, or no quorum has room for new mail',
     ({ server, status }) => Number(server.group.isDiskLow || status.disk.low === true),
   ),
-  gauge('helios_disk_refusing_growth', '1: writes that need more space are refused', ({ status }) =>
-    Number(status.disk.refusing),
+  infoGauge(
+    'helios_disk_refusing_growth',
+    '1: writes that need more space are refused',
+    'helios_disk_refusing_growth',
   ),
-  gauge('helios_disk_stalled', '1: a write to the log hangs or waits for space', ({ status }) =>
-    Number(status.disk.stalled),
+  infoGauge(
+    'helios_disk_stalled',
+    '1: a write to the log hangs or waits for space',
+    'helios_disk_stalled',
   ),
-  counter('helios_disk_stalls_total', 'Times the disk stalled', ({ status }) => status.disk.stalls),
+  infoCounter('helios_disk_stalls_total', 'Times the disk stalled', 'helios_disk_stalls'),
   gauge('helios_disk_free_bytes', 'Free space on the data disk', ({ status }) =>
     Number.isFinite(status.disk.freeBytes) ? status.disk.freeBytes : Number.NaN,
   ),
@@ -342,29 +289,28 @@ const RAFT_METRICS: readonly MetricRow[] = [
 ];
 
 const MEMBERSHIP_METRICS: readonly MetricRow[] = [
-  gauge('helios_raft_learners', 'Members that do not vote', ({ server }) => {
-    return server.group.membership().members.filter(({ role }) => role === 'learner').length;
-  }),
+  infoGauge('helios_raft_learners', 'Members that do not vote', 'raft_learners'),
   gauge(
     'helios_raft_feature_level',
     'Feature level of this shard',
-    ({ server }) => server.group.membership().featureLevel?.cluster ?? server.group.machine.level,
+    ({ server, membership }) => membership.featureLevel?.cluster ?? server.group.machine.level,
   ),
-  gauge('helios_raft_change_pending', '1: a membership change is in progress', ({ server }) =>
-    server.group.membership().pending === 'none' ? 0 : 1,
+  gauge('helios_raft_change_pending', '1: a membership change is in progress', ({ membership }) =>
+    membership.pending === 'none' ? 0 : 1,
   ),
-  gauge('helios_raft_transferring', '1: a leadership transfer is in progress', ({ server }) =>
-    server.group.membership().transferee === '' ? 0 : 1,
+  gauge('helios_raft_transferring', '1: a leadership transfer is in progress', ({ membership }) =>
+    membership.transferee === '' ? 0 : 1,
   ),
-  gauge('helios_raft_removed_uuids', 'Data directories permanently removed', ({ server }) => {
-    return server.group.membership().removed;
-  }),
+  infoGauge(
+    'helios_raft_removed_uuids',
+    'Data directories permanently removed',
+    'raft_removed_uuids',
+  ),
   {
     name: 'helios_raft_info',
     help: '1, with the identity of this node as labels',
     kind: 'gauge',
-    read: ({ server }, emit) => {
-      const { clusterId, uuid, standing } = server.group.membership();
+    read: ({ membership: { clusterId, uuid, standing } }, emit) => {
       emit(1, { cluster_id: clusterId, uuid, standing });
     },
   },
@@ -376,28 +322,24 @@ const DISK_METRICS: readonly MetricRow[] = [
     'Bytes of log on disk',
     ({ server }) => server.group.persistence().logBytes,
   ),
-  gauge(
+  infoGauge(
     'helios_log_history_bytes',
     'Bytes of log from before the snapshot',
-    ({ server }) => server.group.persistence().historyBytes,
+    'log_history_size',
   ),
-  gauge(
-    'helios_snapshot_bytes',
-    'Bytes of the last snapshot',
-    ({ server }) => server.group.persistence().snapshotBytes,
-  ),
+  infoGauge('helios_snapshot_bytes', 'Bytes of the last snapshot', 'aof_base_size'),
   gauge('helios_snapshot_last_ok', '1: the last snapshot succeeded', ({ server }) =>
     server.group.persistence().lastSnapshotOk ? 1 : 0,
   ),
-  counter(
+  infoCounter(
     'helios_snapshot_failures_total',
     'Snapshots that could not be written or verified',
-    ({ server }) => server.group.persistence().snapshotFailures,
+    'snapshot_failures',
   ),
-  gauge(
+  infoGauge(
     'helios_snapshot_last_timestamp_seconds',
     'Time at which the last snapshot was finished',
-    ({ server }) => Math.floor(server.group.persistence().lastSnapshotAt / 1000),
+    'rdb_last_save_time',
   ),
   gauge(
     'helios_backup_last_ok',
@@ -418,15 +360,11 @@ const DISK_METRICS: readonly MetricRow[] = [
 
 /** Cluster metrics that RivetQ dashboards use. */
 const RIVETQ_METRICS: readonly MetricRow[] = [
-  gauge('rivetq_cluster_nodes', 'Members', ({ server }) => {
-    return server.group.membership().members.length;
-  }),
+  gauge('rivetq_cluster_nodes', 'Members', ({ membership }) => membership.members.length),
   gauge('rivetq_cluster_is_leader', '1: this node is the leader', ({ status }) =>
     status.role === 'Leader' ? 1 : 0,
   ),
-  gauge('rivetq_raft_committed_index', 'Last committed entry', (sample) => {
-    return sample.status.commitIndex;
-  }),
+  infoGauge('rivetq_raft_committed_index', 'Last committed entry', 'raft_commit_index'),
   gauge('rivetq_raft_applied_index', 'Last applied entry', ({ status }) => status.appliedIndex),
   {
     name: 'rivetq_proxy_forwarded_total',

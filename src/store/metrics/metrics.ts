@@ -40,8 +40,9 @@ export class Metrics {
   async text(): Promise<string> {
     const { server } = this;
     const status = server.group.status();
+    const membership = server.group.membership();
     const latencies = server.group.latencies();
-    const sample: ScrapeData = { server, status, latencies, info: infoFields(server) };
+    const sample: ScrapeData = { server, status, membership, latencies, info: infoFields(server) };
     return (
       this.#metrics.map((row) => renderMetric(row, sample)).join('') +
       (await metricsText(this.#registry))

@@ -1,9 +1,17 @@
 // Metrics under redis_exporter's names, for existing dashboards and alerts. Most are renamed INFO
 // fields. Names that `promtool check metrics` rejects, such as *_duration_sec, are omitted.
 
+import type { CommandStats } from '../server/monitoring/stats.js';
 import type { Server } from '../server/server.js';
 import { CLUSTER_ROWS } from './cluster-rows.js';
-import { type Emit, gauge, type Labels, type MetricRow, type ScrapeData } from './metric-row.js';
+import {
+  type Emit,
+  gauge,
+  infoGauge,
+  type Labels,
+  type MetricRow,
+  type ScrapeData,
+} from './metric-row.js';
 
 type MetricNamesByField = Readonly<Record<string, string>>;
 
@@ -176,12 +184,8 @@ const NODE_METRICS: readonly MetricRow[] = [
   }),
   replicaGauge('redis_connected_slave_offset_bytes', 'Last entry that a follower has', 'offset'),
   replicaGauge('redis_connected_slave_lag_seconds', '0 while a follower is connected', 'lag'),
-  gauge('redis_config_maxmemory', 'The setting maxmemory', ({ server }) => {
-    return server.settings.values.maxmemory;
-  }),
-  gauge('redis_config_maxclients', 'The setting maxclients', ({ server }) => {
-    return server.settings.values.maxclients;
-  }),
+  infoGauge('redis_config_maxmemory', 'The setting maxmemory', 'maxmemory'),
+  infoGauge('redis_config_maxclients', 'The setting maxclients', 'maxclients'),
   gauge('redis_slowlog_length', 'Entries of SLOWLOG', ({ server }) => {
     return server.instruments.slowlog.length;
   }),
@@ -248,8 +252,6 @@ const DATABASE_METRICS: readonly MetricRow[] = [
   },
 ];
 
-type CommandStats = Server['stats']['commands'] extends Map<string, infer Stats> ? Stats : never;
-
 function commandMetric(
   name: string,
   help: string,
@@ -271,6 +273,17 @@ function commandMetric(
 const countRow = (name: string, help: string, of: (stats: CommandStats) => number): MetricRow =>
   commandMetric(name, help, 'counter', (stats, emit, cmd) => emit(of(stats), { cmd }));
 
+export function errorCounter(name: string): MetricRow {
+  return {
+    name,
+    help: 'Error replies by error code',
+    kind: 'counter',
+    read({ server }, emit) {
+      for (const [err, count] of server.stats.errors) emit(count, { err });
+    },
+  };
+}
+
 const COMMAND_METRICS: readonly MetricRow[] = [
   countRow('redis_commands_total', 'Calls by command', ({ calls }) => calls),
   countRow(
@@ -291,14 +304,7 @@ const COMMAND_METRICS: readonly MetricRow[] = [
       emit(latency.count, { cmd }, '_count');
     },
   ),
-  {
-    name: 'redis_errors_total',
-    help: 'Error replies by error code',
-    kind: 'counter',
-    read({ server }, emit) {
-      for (const [err, count] of server.stats.errors) emit(count, { err });
-    },
-  },
+  errorCounter('redis_errors_total'),
 ];
 
 export const REDIS_ROWS: readonly MetricRow[] = [
