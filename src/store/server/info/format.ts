@@ -3,30 +3,25 @@
 /** One line of INFO. */
 export type InfoField = readonly [name: string, value: string | number];
 
-export interface SectionTitle {
-  /** Lower case. */
-  readonly name: string;
-  readonly title: string;
-  /** `default`: also without arguments; `all`: with INFO all or everything. */
-  readonly in: 'default' | 'all';
-}
+/** The sections that INFO shows only by name, or with `all` or `everything`. */
+const NON_DEFAULT_SECTIONS: ReadonlySet<string> = new Set(['Commandstats', 'Latencystats']);
 
-/** The text of the sections named, in the order of the list. Unknown names are ignored. */
-export function formatSections<T extends SectionTitle>(
-  sections: readonly T[],
+/** The entries of `sections` whose titles are asked for, in order. Unknown names are ignored. */
+export function selectSections<T>(
+  sections: Readonly<Record<string, T>>,
   asked: readonly string[],
-  fieldsOf: (section: T) => readonly InfoField[],
-): string {
+): [title: string, section: T][] {
   const names = new Set(asked.map((name) => name.toLowerCase()));
   const every = names.has('all') || names.has('everything');
   const usual = names.size === 0 || names.has('default');
-  return sections
-    .filter((section) => every || names.has(section.name) || (usual && section.in === 'default'))
-    .map((section) => {
-      const lines = fieldsOf(section).map(([name, value]) => `${name}:${value}\r\n`);
-      return `# ${section.title}\r\n${lines.join('')}`;
-    })
-    .join('\r\n');
+  return Object.entries(sections).filter(
+    ([title]) =>
+      every || names.has(title.toLowerCase()) || (usual && !NON_DEFAULT_SECTIONS.has(title)),
+  );
+}
+
+export function formatSection(title: string, fields: readonly InfoField[]): string {
+  return `# ${title}\r\n${fields.map(([name, value]) => `${name}:${value}\r\n`).join('')}`;
 }
 
 const UNITS: readonly (readonly [limit: number, unit: string])[] = [

@@ -3,7 +3,7 @@
 
 import type { Server } from '../server.js';
 import type { ConnectedClient } from '../topology/client-port.js';
-import { formatSections, type InfoField, type SectionTitle } from './format.js';
+import { formatSection, type InfoField, selectSections } from './format.js';
 import {
   endpointFields,
   keyspaceFields,
@@ -13,31 +13,24 @@ import {
 } from './group.js';
 import { clientFields, cpuFields, memoryFields, serverFields } from './process.js';
 
-interface Section extends SectionTitle {
-  readonly fields: (server: Server, client: ConnectedClient) => readonly InfoField[];
-}
+type SectionReader = (server: Server, client: ConnectedClient) => readonly InfoField[];
 
-const SECTIONS: readonly Section[] = [
-  { name: 'server', title: 'Server', in: 'default', fields: serverFields },
-  { name: 'clients', title: 'Clients', in: 'default', fields: clientFields },
-  { name: 'memory', title: 'Memory', in: 'default', fields: memoryFields },
-  { name: 'persistence', title: 'Persistence', in: 'default', fields: persistenceFields },
-  { name: 'stats', title: 'Stats', in: 'default', fields: statsFields },
-  { name: 'replication', title: 'Replication', in: 'default', fields: replicationFields },
-  {
-    name: 'raft',
-    title: 'Raft',
-    in: 'default',
-    fields: (server, client) => [...raftFields(server), ...endpointFields(server, client)],
-  },
-  { name: 'cpu', title: 'CPU', in: 'default', fields: cpuFields },
-  { name: 'modules', title: 'Modules', in: 'default', fields: () => [] },
-  { name: 'commandstats', title: 'Commandstats', in: 'all', fields: commandStatsFields },
-  { name: 'errorstats', title: 'Errorstats', in: 'default', fields: errorStatsFields },
-  { name: 'latencystats', title: 'Latencystats', in: 'all', fields: latencyStatsFields },
-  { name: 'cluster', title: 'Cluster', in: 'default', fields: clusterFields },
-  { name: 'keyspace', title: 'Keyspace', in: 'default', fields: keyspaceFields },
-];
+const SECTIONS: Readonly<Record<string, SectionReader>> = {
+  Server: serverFields,
+  Clients: clientFields,
+  Memory: memoryFields,
+  Persistence: persistenceFields,
+  Stats: statsFields,
+  Replication: replicationFields,
+  Raft: (server, client) => [...raftFields(server), ...endpointFields(server, client)],
+  CPU: cpuFields,
+  Modules: () => [],
+  Commandstats: commandStatsFields,
+  Errorstats: errorStatsFields,
+  Latencystats: latencyStatsFields,
+  Cluster: clusterFields,
+  Keyspace: keyspaceFields,
+};
 
 function clusterFields({ settings, group }: Server): InfoField[] {
   const isSharded = group.machine.slots.map !== null;
@@ -53,20 +46,21 @@ export function infoText(
   client: ConnectedClient,
   asked: readonly string[],
 ): string {
-  return formatSections(SECTIONS, asked, ({ fields }) => fields(server, client));
+  return selectSections(SECTIONS, asked)
+    .map(([title, read]) => formatSection(title, read(server, client)))
+    .join('\r\n');
 }
 
 /** The topic of the member report that `infoReport` answers. */
 export const INFO_REPORT = 'info';
 
 export function infoReport(server: Server): string {
-  return formatSections(SECTIONS, [], ({ fields }) => fields(server, { local: '' }));
+  return infoText(server, { local: '' }, []);
 }
 
 /** The fields of the default sections, for metrics. */
 export function infoFields(server: Server): ReadonlyMap<string, string | number> {
-  const usual = SECTIONS.filter((section) => section.in === 'default');
-  return new Map(usual.flatMap(({ fields }) => fields(server, { local: '' })));
+  return new Map(selectSections(SECTIONS, []).flatMap(([, read]) => read(server, { local: '' })));
 }
 
 /** Counters that are always 0. They exist for dashboards that expect them. */
