@@ -95,9 +95,6 @@ function eventLine(event: string, samples: readonly LatencySample[], max: number
 const ADVICE: Readonly<Record<string, string>> = {
   command: ' SLOWLOG GET shows which commands.',
   'fast-command': ' Other processes may take the CPU.',
-  fsync: ' The disk is slow: see what else writes to it.',
-  commit: ' A majority is slow: compare the raft_peer lines of INFO.',
-  'event-loop': ' SLOWLOG GET shows whether a command was the cause.',
 };
 
 export const latencyCommands: readonly ServerCommand[] = [

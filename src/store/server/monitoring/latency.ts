@@ -3,16 +3,7 @@
 
 import type { Settings } from '../settings/settings.js';
 
-export type LatencyEvent =
-  | 'command'
-  | 'fast-command'
-  | 'fsync'
-  | 'commit'
-  | 'apply'
-  | 'event-loop'
-  | 'eviction-cycle'
-  | 'expire-cycle'
-  | 'snapshot';
+export type LatencyEvent = 'command' | 'fast-command';
 
 export interface LatencySample {
   /** Seconds since 1970. */

@@ -187,18 +187,18 @@ describe('SLOWLOG and LATENCY', () => {
   it('LATENCY returns events, histograms and a report', () => {
     expect(plain(run('latency', 'doctor'))).toContain('latency-monitor-threshold');
     run('config', 'set', 'latency-monitor-threshold', '10');
-    server.instruments.latency.note('fsync', 55, NOW);
-    server.instruments.latency.note('fsync', 20, NOW + 1000);
-    expect(run('latency', 'latest')).toEqual([['fsync', NOW / 1000 + 1, 20, 55]]);
-    expect(run('latency', 'history', 'fsync')).toEqual([
+    server.instruments.latency.note('command', 55, NOW);
+    server.instruments.latency.note('command', 20, NOW + 1000);
+    expect(run('latency', 'latest')).toEqual([['command', NOW / 1000 + 1, 20, 55]]);
+    expect(run('latency', 'history', 'command')).toEqual([
       [NOW / 1000, 55],
       [NOW / 1000 + 1, 20],
     ]);
     expect(run('latency', 'history', 'x')).toEqual([]);
-    expect(plain(run('latency', 'graph', 'fsync'))).toContain('high 55 ms, low 20 ms');
+    expect(plain(run('latency', 'graph', 'command'))).toContain('high 55 ms, low 20 ms');
     expect(errorOf(run('latency', 'graph', 'x'))).toBe("ERR No samples available for event 'x'");
-    expect(plain(run('latency', 'doctor'))).toMatch(/fsync: 2 events, mean 37.5 ms, worst 55 ms/);
-    expect(run('latency', 'reset', 'fsync')).toBe(1);
+    expect(plain(run('latency', 'doctor'))).toMatch(/command: 2 events, mean 37.5 ms, worst 55 ms/);
+    expect(run('latency', 'reset', 'command')).toBe(1);
     expect(run('latency', 'latest')).toEqual([]);
   });
 
