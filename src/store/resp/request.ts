@@ -89,13 +89,7 @@ export function encodeCommand(args: readonly string[]): Buffer {
   let size = headerSize(args.length);
   for (const arg of args) size += headerSize(arg.length) + arg.length + 2;
   const bytes = Buffer.allocUnsafe(size);
-  const end = writeCommand(bytes, 0, args);
-  assert(end === size, 'encoded command must match its computed size');
-  return bytes;
-}
-
-function writeCommand(bytes: Buffer, from: number, args: readonly string[]): number {
-  let at = from + bytes.latin1Write(`*${args.length}\r\n`, from);
+  let at = bytes.latin1Write(`*${args.length}\r\n`, 0);
   for (const arg of args) {
     const header = `$${arg.length}\r\n`;
     putLatin1(bytes, at, header);
@@ -105,7 +99,8 @@ function writeCommand(bytes: Buffer, from: number, args: readonly string[]): num
     bytes[at++] = CR;
     bytes[at++] = 10;
   }
-  return at;
+  assert(at === size, 'encoded command must match its computed size');
+  return bytes;
 }
 
 /** Bytes of `*n\r\n` or `$n\r\n`. */

@@ -5,28 +5,20 @@ import type { Clock } from '../../platform/clock.js';
 import type { Reply } from '../resp/reply.js';
 import type { Client } from './client.js';
 import { DEFERRED, type ServerResult } from './command.js';
-import type { Server } from './server.js';
+import { perServer } from './per-server.js';
 
 /** About one millisecond of work. */
 const ITERATIONS_PER_TURN = 1000;
 
-interface IncrementalTask {
-  /** Advances the task for one event-loop turn. Returns true when it is done. */
-  runSteps(): boolean;
-}
-
-const byServer = new WeakMap<Server, LongWork>();
+/** Advances a task for one event-loop turn. Returns true when it is done. */
+type IncrementalTask = () => boolean;
 
 export class LongWork {
   readonly #clock: Clock;
   /** Unfinished tasks, served round-robin. */
   readonly #tasks: IncrementalTask[] = [];
 
-  static of(server: Server): LongWork {
-    let found = byServer.get(server);
-    if (found === undefined) byServer.set(server, (found = new LongWork(server.clock)));
-    return found;
-  }
+  static readonly of = perServer(({ clock }) => new LongWork(clock));
 
   constructor(clock: Clock) {
     this.#clock = clock;
@@ -34,18 +26,16 @@ export class LongWork {
 
   /** Starts an iterator now and finishes it in later turns. `onDone` gets its return value. */
   do<T>(steps: Iterator<unknown, T>, onDone: (result: T) => void): void {
-    const work: IncrementalTask = {
-      runSteps() {
-        for (let i = 0; i < ITERATIONS_PER_TURN; i++) {
-          const step = steps.next();
-          if (step.done !== true) continue;
-          onDone(step.value);
-          return true;
-        }
-        return false;
-      },
+    const work: IncrementalTask = () => {
+      for (let i = 0; i < ITERATIONS_PER_TURN; i++) {
+        const step = steps.next();
+        if (step.done !== true) continue;
+        onDone(step.value);
+        return true;
+      }
+      return false;
     };
-    if (!work.runSteps()) this.#enqueue(work);
+    if (!work()) this.#enqueue(work);
   }
 
   /** Runs a command written as an iterator. Returns its reply, or DEFERRED if it is unfinished. */
@@ -67,7 +57,7 @@ export class LongWork {
 
   #runNextTask(): void {
     const work = this.#tasks[0]!;
-    const isDone = work.runSteps();
+    const isDone = work();
     this.#tasks.shift();
     if (!isDone) this.#tasks.push(work);
     if (this.#tasks.length > 0) this.#clock.endOfTurn(() => this.#runNextTask());

@@ -4,6 +4,7 @@
 
 import { pause } from '../../../platform/deadline.js';
 import { typeName } from '../../keyspace/value.js';
+import { passReadBarrier } from '../read-barrier.js';
 import type { AwaitedKeys, Server } from '../server.js';
 import type { WaitQueues } from './wait-queues.js';
 import type { WaitedKeys } from './waited-keys.js';
@@ -51,9 +52,7 @@ export class AwaitedElements implements AwaitedKeys {
     const { clock, group } = this.#server;
     const until = clock.monotonic() + WAIT_MS_MAX;
     // Another member may have acknowledged the push.
-    if (!group.canReadNow) {
-      await new Promise((resolve) => group.read({ onReadable: resolve, onFailed: resolve }));
-    }
+    if (!group.canReadNow) await passReadBarrier(this.#server);
     while (clock.monotonic() < until && (await this.#isAnyAwaited(db, keys))) {
       await pause(clock, POLL_MS);
     }

@@ -7,6 +7,7 @@ import { SYNTAX } from '../../commands/errors.js';
 import { OK, type Reply } from '../../resp/reply.js';
 import type { Client } from '../client.js';
 import type { ServerCommand } from '../command.js';
+import { perServer } from '../per-server.js';
 import type { Server } from '../server.js';
 import { NO_SCRIPT, rowsOf } from './row.js';
 
@@ -17,20 +18,15 @@ const INTERRUPTED = 'interrupted; the outcome is unknown';
 const ACTION_BYTES_MAX = 2_000;
 
 /** For each client, the action that it has announced but not finished. */
-const openActions = new WeakMap<Server, Map<Client, string>>();
-
-function openActionsOf(server: Server): Map<Client, string> {
-  const known = openActions.get(server);
-  if (known !== undefined) return known;
+const openActionsOf = perServer((server) => {
   const open = new Map<Client, string>();
-  openActions.set(server, open);
   server.onClientClosed((client) => {
     const action = open.get(client);
     open.delete(client);
     if (action !== undefined) record(server, client, action, INTERRUPTED);
   });
   return open;
-}
+});
 
 function record(server: Server, { user, remote }: Client, action: string, result: string): void {
   server.onAction?.({ user, remote: `${remote} (reported)` }, [action], result);

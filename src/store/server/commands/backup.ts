@@ -7,6 +7,7 @@ import { NOT_IN_MULTI } from '../../commands/errors.js';
 import { ErrorReply, mapReply, type Reply } from '../../resp/reply.js';
 import type { Client } from '../client.js';
 import { DEFERRED, type ServerCommand, type ServerResult } from '../command.js';
+import { perServer } from '../per-server.js';
 import { passReadBarrier } from '../read-barrier.js';
 import type { Server } from '../server.js';
 import { operatorRefusal } from '../settings/access.js';
@@ -27,25 +28,17 @@ interface OpenCopy {
   readonly chunks: AsyncIterator<Uint8Array>;
 }
 
-const openBackups = new WeakMap<Server, Map<Client, Promise<OpenCopy>>>();
-
-function openBackupsOf(server: Server): Map<Client, Promise<OpenCopy>> {
-  const known = openBackups.get(server);
-  if (known !== undefined) return known;
+const openBackupsOf = perServer((server) => {
   const open = new Map<Client, Promise<OpenCopy>>();
-  openBackups.set(server, open);
-  server.onClientClosed((client) => closeBackup(open, client));
+  server.onClientClosed((client) => {
+    open.get(client)?.then(
+      ({ copy }) => copy.close(),
+      () => {},
+    );
+    open.delete(client);
+  });
   return open;
-}
-
-function closeBackup(open: Map<Client, Promise<OpenCopy>>, client: Client): void {
-  const copy = open.get(client);
-  open.delete(client);
-  copy?.then(
-    (each) => each.copy.close(),
-    () => {},
-  );
-}
+});
 
 function backupBegin(client: Client, _args: readonly string[], server: Server): ServerResult {
   if (client.inMulti) return NOT_IN_MULTI;
@@ -66,7 +59,7 @@ function backupBegin(client: Client, _args: readonly string[], server: Server): 
     ({ copy, isCurrent }) => answer(mapReply({ ...copy.facts, current: isCurrent ? 1 : 0 })),
     (error: unknown) => {
       open.delete(client);
-      answer(refusal(reasonOf(error).replace(/[\r\n]+/g, ' ')));
+      answer(refusal(reasonOf(error)));
     },
   );
   return DEFERRED;
@@ -88,7 +81,7 @@ function withOpenBackup(next: (open: OpenCopy, args: readonly string[]) => Promi
       .then((copy) => next(copy, args))
       .then(
         (reply) => client.resolve(reply),
-        (error: unknown) => client.resolve(refusal(reasonOf(error).replace(/[\r\n]+/g, ' '))),
+        (error: unknown) => client.resolve(refusal(reasonOf(error))),
       );
     return DEFERRED;
   };

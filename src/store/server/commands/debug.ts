@@ -2,6 +2,7 @@
 // commands/debug.ts. DEBUG SLEEP delays one connection; in a transaction or a script, which
 // nothing may interrupt, it stops the node.
 
+import { reasonOf } from '../../../base/errors.js';
 import { parseDouble } from '../../../base/numbers.js';
 import { blockThread } from '../../../platform/stop-thread.js';
 import { waitUntil } from '../../../platform/wait-until.js';
@@ -23,7 +24,6 @@ import {
 import type { Client } from '../client.js';
 import { DEFERRED, type ServerCommand, type ServerResult } from '../command.js';
 import type { Server } from '../server.js';
-import { messageOf } from './persistence.js';
 import { populateCommand } from './populate.js';
 import { ADMIN, ALWAYS, inScripts, refusal, rowsOf } from './row.js';
 
@@ -95,7 +95,7 @@ function reload(client: Client, args: readonly string[], { clock, group }: Serve
     .then(() => group.services.snapshots.take(true))
     .then(
       () => client.resolve(clashes ? EXISTS_ALREADY : OK),
-      (error: unknown) => client.resolve(refusal(`Snapshot failed: ${messageOf(error)}`)),
+      (error: unknown) => client.resolve(refusal(`Snapshot failed: ${reasonOf(error)}`)),
     );
   return DEFERRED;
 }

@@ -7,21 +7,16 @@ import { OK, type Reply, SimpleString } from '../../resp/reply.js';
 import type { Client } from '../client.js';
 import type { ServerCommand } from '../command.js';
 import { redact } from '../monitoring/slowlog.js';
+import { perServer } from '../per-server.js';
 import type { Server } from '../server.js';
 import { ADMIN, refusal, rowsOf } from './row.js';
 
 const IN_MULTI = refusal("MONITOR isn't allowed for DENY BLOCKING client");
 
-const watchersByServer = new WeakMap<Server, Set<Client>>();
-
-function watchersOf(server: Server): Set<Client> {
-  const known = watchersByServer.get(server);
-  if (known !== undefined) return known;
-  const watchers = new Set<Client>();
-  watchersByServer.set(server, watchers);
+const watchersOf = perServer((server): Set<Client> => {
   server.onClientClosed((client) => stopMonitoring(client, server));
-  return watchers;
-}
+  return new Set();
+});
 
 /** Called on RESET and on disconnect. */
 export function stopMonitoring(client: Client, server: Server): void {

@@ -1,6 +1,7 @@
 // SAVE, BGSAVE, BGREWRITEAOF, LASTSAVE, SHUTDOWN. All three ways to save take a snapshot: an RDB
 // file that replaces the log before it. Clients are served meanwhile.
 
+import { reasonOf } from '../../../base/errors.js';
 import type { Timer } from '../../../platform/clock.js';
 import { NOT_IN_MULTI, SYNTAX } from '../../commands/errors.js';
 import { OK, type Reply, SimpleString } from '../../resp/reply.js';
@@ -29,15 +30,9 @@ function save(client: Client, _args: readonly string[], server: Server): ServerR
   if (client.inMulti) return NOT_IN_MULTI;
   server.group.services.snapshots.take(true).then(
     () => client.resolve(OK),
-    (error: unknown) => client.resolve(refusal(`Snapshot failed: ${messageOf(error)}`)),
+    (error: unknown) => client.resolve(refusal(`Snapshot failed: ${reasonOf(error)}`)),
   );
   return DEFERRED;
-}
-
-/** Text of an error on one line, as a reply must be. */
-export function messageOf(error: unknown): string {
-  const text = error instanceof Error ? error.message : String(error);
-  return text.replace(/[\r\n]+/g, ' ');
 }
 
 /** In EXEC the reply says "scheduled", as in Redis: the snapshot starts when EXEC has ended. */

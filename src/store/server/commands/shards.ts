@@ -25,6 +25,7 @@ import type { Slots } from '../../machine/sharding/slots.js';
 import { ErrorReply, OK, type Reply } from '../../resp/reply.js';
 import type { Client } from '../client.js';
 import { DEFERRED, type ServerCommand, type ServerResult } from '../command.js';
+import { readBarrier } from '../read-barrier.js';
 import type { Server } from '../server.js';
 import { operatorRefusal } from '../settings/access.js';
 import { resolveLoopback } from '../sharding/addresses.js';
@@ -449,16 +450,8 @@ export function forShards(work: ShardHandler): ServerCommand['serve'] {
   };
 }
 
-/** Resolves once this node has applied every entry committed before the call. */
-export function readBarrier({ server }: Shards): Promise<void> {
-  return new Promise((resolve, reject) => {
-    const onFailed = (error: ErrorReply): void => reject(new RefusedError(error.text));
-    server.group.read({ onReadable: () => resolve(), onFailed });
-  });
-}
-
 async function exchangeGossip(shards: Shards, [theirs]: Args, client: Client): Promise<Reply> {
-  await readBarrier(shards);
+  await readBarrier(shards.server);
   if (shards.slots.map === null) return UNSHARDED;
   if (shards.slots.isRemoved) return REMOVED;
   const asked = JSON.parse(theirs!) as Gossip;
@@ -467,7 +460,7 @@ async function exchangeGossip(shards: Shards, [theirs]: Args, client: Client): P
 }
 
 async function migrationOutcome(shards: Shards, [number]: Args): Promise<Reply> {
-  await readBarrier(shards);
+  await readBarrier(shards.server);
   return shards.slots.fateOf(Number(number));
 }
 
@@ -486,7 +479,7 @@ const REMOTE_CHANGES: ReadonlySet<string> = new Set([
 
 async function applyRemoteChange(shards: Shards, [change, ...args]: Args): Promise<Reply> {
   // The check before `begin` is proposed must see whether the previous migration is complete.
-  if (change === 'begin') await readBarrier(shards);
+  if (change === 'begin') await readBarrier(shards.server);
   return REMOTE_CHANGES.has(change!) ? shards.write(change!, ...args) : SYNTAX;
 }
 

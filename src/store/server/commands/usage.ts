@@ -19,10 +19,11 @@ import { DEFAULT_SAMPLES, type MemoryQuery } from '../inspect/key-scan.js';
 import { PROFILE_MS_MAX } from '../inspect/profiler.js';
 import { answerShard, encodeJson } from '../inspect/shard-queries.js';
 import { Viewer } from '../inspect/viewer.js';
+import { readBarrier } from '../read-barrier.js';
 import type { Server } from '../server.js';
 import type { Shards } from '../sharding/shards.js';
 import { refusal, rowsOf } from './row.js';
-import { defer, forShards, readBarrier } from './shards.js';
+import { defer, forShards } from './shards.js';
 
 const row = rowsOf('cluster');
 
@@ -75,7 +76,7 @@ function parseMemoryQuery(args: Args): MemoryQuery {
 }
 
 async function inspect(shards: Shards, args: Args): Promise<Reply> {
-  await readBarrier(shards);
+  await readBarrier(shards.server);
   return answerShard(shards.server, args);
 }
 

@@ -6,6 +6,7 @@ import { sha1Hex } from '../../../base/sha1.js';
 import { keysOf } from '../../commands/key-specifications.js';
 import type { Command } from '../../commands/spec.js';
 import type { Client } from '../client.js';
+import { perServer } from '../per-server.js';
 import type { Server } from '../server.js';
 import { formatName, NAME_BYTES_MAX } from './byte-text.js';
 import { type HeavyHitter, HeavyHitters } from './heavy-hitters.js';
@@ -29,8 +30,6 @@ const ROWS_PER_NODE = 100;
 const KEYS_PER_COMMAND_MAX = 1000;
 const SOURCE_BYTES_MAX = 80;
 
-const byServer = new WeakMap<Server, Profiler>();
-
 export class Profiler {
   /** Callers check this before they prepare the arguments of `record`. */
   isActive = false;
@@ -38,11 +37,7 @@ export class Profiler {
   readonly #byId = new Map<string, Profile>();
   readonly #running = new Set<Profile>();
 
-  static of(server: Server): Profiler {
-    let found = byServer.get(server);
-    if (found === undefined) byServer.set(server, (found = new Profiler(server)));
-    return found;
-  }
+  static readonly of = perServer((server) => new Profiler(server));
 
   constructor(server: Server) {
     this.#server = server;

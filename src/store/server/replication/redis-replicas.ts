@@ -1,15 +1,15 @@
 // Manages this node's Redis replicas (SYNC and PSYNC), on any member. The command stream is
 // recorded only while there are replicas, and for repl-backlog-ttl afterwards.
 
+import { reasonOf } from '../../../base/errors.js';
 import { sha1Hex } from '../../../base/sha1.js';
 import type { Timer } from '../../../platform/clock.js';
 import { functionsRdb } from '../../commands/keys/dump.js';
 import type { Client } from '../client.js';
+import { perServer } from '../per-server.js';
 import type { Replication, Server } from '../server.js';
 import { RedisReplica, type ReplicaOptions, type ReplicaStage } from './redis-replica.js';
 import { ReplicationStream } from './replication-stream.js';
-
-const byServer = new WeakMap<Server, RedisReplicas>();
 
 const CHECK_MS = 1000;
 /** Keep-alive for replicas that are waiting for their RDB file. */
@@ -31,14 +31,7 @@ export class RedisReplicas implements Replication {
   #lastReplicaAt = 0;
   #isFullSyncRunning = false;
 
-  static of(server: Server): RedisReplicas {
-    let found = byServer.get(server);
-    if (found === undefined) {
-      found = new RedisReplicas(server);
-      byServer.set(server, found);
-    }
-    return found;
-  }
+  static readonly of = perServer((server) => new RedisReplicas(server));
 
   private constructor(server: Server) {
     this.#server = server;
@@ -154,8 +147,7 @@ export class RedisReplicas implements Replication {
         const copies = waiting.map((each) => each.copy(file, this.#settingMs('repl-timeout')));
         void Promise.allSettled(copies).then(() => file.remove());
       } catch (error) {
-        const why = error instanceof Error ? error.message : String(error);
-        for (const replica of waiting) replica.fail(why);
+        for (const replica of waiting) replica.fail(reasonOf(error));
       }
     }
     this.#isFullSyncRunning = false;

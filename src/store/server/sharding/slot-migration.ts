@@ -82,7 +82,6 @@ export class SlotMigration {
   readonly #failed: FailedAttempts;
   /** The target's read replicas that were unreachable or behind in its last gossip. */
   #laggingReplicas: readonly string[] = [];
-  /** The target's feature level in its last gossip. */
   readonly #sentMarkers = new Set<string>();
 
   constructor(host: ShardsHost) {
@@ -173,7 +172,6 @@ export class SlotMigration {
       await host.write('rebalance', 'full', this.#target, String(needed), String(now));
     }
     await this.#cancel(`not enough memory at the target (${sanitizeErrorMessage(error)})`);
-    await this.#discardAtTarget();
   }
 
   async #cancel(reason: string): Promise<void> {
@@ -183,6 +181,7 @@ export class SlotMigration {
     host.cancelled = { number, reason };
     await host.write('cancel', String(number));
     host.logger.warn('Slot migration cancelled', { number, to: this.#target, reason });
+    await this.#discardAtTarget();
   }
 
   async #renew(): Promise<void> {
@@ -257,7 +256,6 @@ export class SlotMigration {
       // The rebalancer would repeat a cancelled migration at once, but it reports a stalled one.
       if (this.#host.slots.leaving?.planned === true) throw new Error(problem);
       await this.#cancel(problem);
-      await this.#discardAtTarget();
       return false;
     }
   }
@@ -284,7 +282,6 @@ export class SlotMigration {
       return true;
     }
     await this.#cancel(`read replicas of the target are unreachable or behind (${replicas})`);
-    await this.#discardAtTarget();
     return false;
   }
 

@@ -12,10 +12,10 @@ import type { FullTarget, RebalancePolicy } from '../../../machine/sharding/reba
 import type { Handover, OutgoingMigration } from '../../../machine/sharding/slot-state.js';
 import { effectiveMaxmemory } from '../../info/memory-limit.js';
 import type { MemberReport } from '../../info/report.js';
+import { readBarrier } from '../../read-barrier.js';
 import type { Server } from '../../server.js';
 import { stallReason } from '../condition.js';
 import type { ShardsHost } from '../host.js';
-import { RefusedError } from '../link.js';
 import { roomForMigration } from '../target-memory.js';
 
 /** After this time, a migration that did not fit is tried again: its keys may have shrunk. */
@@ -60,12 +60,7 @@ export class ShardReporter {
     const { server, slots } = this.#host;
     const { group, clock } = server;
     await settledWithin(clock, this.#sampleLoad(), LOAD_WAIT_MS);
-    await new Promise<void>((resolve, reject) => {
-      group.read({
-        onReadable: () => resolve(),
-        onFailed: ({ text }) => reject(new RefusedError(text)),
-      });
-    });
+    await readBarrier(server);
     if (slots.map !== null && slots.self === '') {
       throw new Error('it was restored and has not claimed its slots');
     }
