@@ -2,11 +2,9 @@
 // handlers replace the earlier ones.
 
 import type { Connection } from '../../../../platform/net.js';
+import { ConnectionWrapper } from './connection-wrapper.js';
 
-export class MovedConnection implements Connection {
-  readonly remote: string;
-  readonly local: string;
-  readonly #inner: Connection;
+export class MovedConnection extends ConnectionWrapper implements Connection {
   #onData: (chunk: Buffer) => void = () => {};
   #onClose: (error: Error | null) => void = () => {};
   #onDrain: () => void = () => {};
@@ -14,9 +12,7 @@ export class MovedConnection implements Connection {
   #ended = false;
 
   constructor(inner: Connection) {
-    this.remote = inner.remote;
-    this.local = inner.local;
-    this.#inner = inner;
+    super(inner);
     inner.onData((chunk) => this.#onData(chunk));
     inner.onClose((error) => this.#onClose(error));
     inner.onDrain(() => this.#onDrain());
@@ -26,32 +22,20 @@ export class MovedConnection implements Connection {
     });
   }
 
-  get pendingBytes(): number {
-    return this.#inner.pendingBytes;
-  }
-
-  get unsentBytes(): number {
-    return this.#inner.unsentBytes ?? this.#inner.pendingBytes;
-  }
-
-  get isBroken(): boolean {
-    return this.#inner.isBroken === true;
-  }
-
   write(data: string | Uint8Array): boolean {
-    return this.#inner.write(data);
+    return this.inner.write(data);
   }
 
   get canTryWrite(): boolean {
-    return this.#inner.canTryWrite === true;
+    return this.inner.canTryWrite === true;
   }
 
   tryWrite(bytes: Buffer, length: number): number {
-    return this.#inner.tryWrite?.(bytes, length) ?? 0;
+    return this.inner.tryWrite?.(bytes, length) ?? 0;
   }
 
   writev(buffers: readonly Uint8Array[]): boolean {
-    return this.#inner.writev(buffers);
+    return this.inner.writev(buffers);
   }
 
   onData(run: (chunk: Buffer) => void): void {
@@ -75,21 +59,5 @@ export class MovedConnection implements Connection {
     this.resume();
     if (bytes.length > 0) this.#onData(bytes);
     if (this.#ended) this.#onEnd();
-  }
-
-  pause(): void {
-    this.#inner.pause();
-  }
-
-  resume(): void {
-    this.#inner.resume();
-  }
-
-  end(): void {
-    this.#inner.end();
-  }
-
-  destroy(): void {
-    this.#inner.destroy();
   }
 }
