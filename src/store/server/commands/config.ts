@@ -81,6 +81,7 @@ function configResetStat(_client: Client, _args: readonly string[], server: Serv
   stats.hits = 0;
   stats.misses = 0;
   stats.expired = 0;
+  stats.expiredFields = 0;
   stats.evicted = 0;
   const { scripting, keptPops } = server.group.machine;
   keptPops.stats.returned = 0;

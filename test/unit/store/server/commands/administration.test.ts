@@ -146,6 +146,12 @@ describe('CONFIG', () => {
     expect(run('slowlog', 'len')).toBe(1);
   });
 
+  it('RESETSTAT resets the count of expired hash fields', () => {
+    server.group.machine.keyspace.stats.expiredFields = 3;
+    run('config', 'resetstat');
+    expect(plain(run('info', 'stats'))).toContain('expired_subkeys:0');
+  });
+
   it('RESETSTAT resets counters', () => {
     server.group.keyspace.stats.hits = 5;
     expect(run('config', 'resetstat')).toBe(OK);
