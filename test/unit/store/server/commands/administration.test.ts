@@ -1,6 +1,7 @@
 // SAVE, BGSAVE, SHUTDOWN and other admin commands, against a fake Raft group.
 
 import { beforeEach, describe, expect, it } from 'vitest';
+import { encodeReply } from '../../../../../src/store/resp/encoder.js';
 import { OK, type Reply } from '../../../../../src/store/resp/reply.js';
 import { DEFERRED, NO_REPLY } from '../../../../../src/store/server/command.js';
 import { CommandStats } from '../../../../../src/store/server/monitoring/stats.js';
@@ -36,7 +37,7 @@ describe('SAVE, BGSAVE, BGREWRITEAOF, LASTSAVE', () => {
     run('save');
     server.group.finishSnapshot(new Error('disk\nfull'));
     await new Promise(setImmediate);
-    expect(plain(caller.resolved[1]!)).toEqual({ error: 'ERR Snapshot failed: disk full' });
+    expect(encodeReply(caller.resolved[1]!, 2)).toBe('-ERR Snapshot failed: disk full\r\n');
   });
 
   it('BGSAVE and BGREWRITEAOF start a snapshot, which may fail', async () => {
