@@ -30,7 +30,9 @@ for i, id in ipairs(ids) do
     end
   elseif isWanted then
     if place == 'd' then job.tries = 0 end
-    job.place, job.token, job.position = 'w', 0, behind(job, seq + i)
+    job.place, job.token = 'w', 0
+    -- Held jobs are listed by ID, so new positions would shuffle them.
+    if place ~= 'h' or isLane(job.position) then job.position = behind(job, seq + i) end
     toReady(id, job.group, job.position)
     states[#states + 1] = id
     states[#states + 1] = textOf(job)

@@ -104,7 +104,7 @@ export class Model {
   unhold(id: string): boolean {
     const job = this.jobs.get(id);
     if (job?.place !== 'held') return false;
-    Object.assign(job, { place: 'ready', token: '', order: this.#order++ });
+    Object.assign(job, { place: 'ready', token: '' });
     return true;
   }
 

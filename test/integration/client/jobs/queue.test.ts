@@ -281,8 +281,17 @@ describe.each(SERVERS)('a queue on %s', (_, start) => {
     expect((await admin.list('held')).map(({ id }) => id)).toEqual(['b', 'd']);
     expect(await admin.list('delayed')).toEqual([]);
     expect(await admin.release(['d', 'b', 'x'])).toEqual([true, true, false]);
-    expect(await leaseAndAck()).toEqual(['d', 'b']);
+    expect(await leaseAndAck()).toEqual(['b', 'd']);
     expect(await leftoverKeys()).toEqual([]);
+  });
+
+  it('keeps the order of jobs through a hold, whatever their IDs are', async () => {
+    for (const name of ['z', 'm', 'a']) await add(name, { id: name });
+    const { admin } = queue;
+    await admin.hold(['z', 'm', 'a']);
+    await add('later');
+    for (const { id } of await admin.list('held')) await admin.release([id]);
+    expect(await leaseAndAck()).toEqual(['z', 'm', 'a', 'later']);
   });
 
   it('iterates over thousands of jobs without their payloads', async () => {
