@@ -152,7 +152,10 @@ export async function disableLogin(
       throw new RefusedChangeError('missing', `no node has a login ${name}; ${advice}`);
     }
     isStored = Boolean(login?.password);
-    return { ...(login ?? loginWithoutPassword(name)), isDisabled: true };
+    const record = login ?? loginWithoutPassword(name);
+    // The old password of a rotation may be the stolen one, and must not work again after `enable`.
+    const previous = record.previous && { ...record.previous, until: 0 };
+    return { ...record, previous, isDisabled: true };
   });
   const ignoring = runningNodes(access).filter(
     (node) => !isStored && hasFileLogin(node, name) && !secretIdsOf(node).includes(secretId),

@@ -103,6 +103,17 @@ describe('a stored login', () => {
     expect(await rig.loginCode(node, 'shop', third.password)).toBe(235);
   });
 
+  it('loses its old password when it is disabled during the overlap', async () => {
+    const rig = await ListsRig.open(urlOf(store));
+    const stolen = await rig.smtp('logins add shop --senders any');
+    const fresh = await rig.smtp('logins rotate shop');
+    await rig.smtp('logins disable shop');
+    await rig.smtp('logins enable shop');
+    const node = await rig.node();
+    expect(await rig.loginCode(node, 'shop', stolen.password)).toBe(535);
+    expect(await rig.loginCode(node, 'shop', fresh.password)).toBe(235);
+  });
+
   it('is disabled in open sessions, with its mail on hold', async () => {
     const rig = await ListsRig.open(urlOf(store));
     const node = await rig.node({ queue: { concurrency: 0 } });
