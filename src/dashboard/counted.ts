@@ -39,7 +39,8 @@ export async function changeInBatches(
 ): Promise<number> {
   let changed = 0;
   for (let at = 0; at < ids.length; at += IDS_PER_CHANGE) {
-    if (at > 0) notify(`${count(at)} of ${count(ids.length)} done. Keep this page open.`);
+    if (ids.length > IDS_PER_CHANGE)
+      notify(`${count(at)} of ${count(ids.length)} done. Closing this page stops the rest.`);
     changed += await change(ids.slice(at, at + IDS_PER_CHANGE)).catch((error: Error) => {
       throw at === 0
         ? error

@@ -11,7 +11,7 @@ import { addressesFor, type SendingAddress, type SendingProfile } from './sendin
 
 const NO_PROFILE = 'its keys and addresses are unknown; it needs this lists.secret';
 const NO_ADDRESS = 'its public address is unknown; set next_hop.public_addresses';
-const NO_POOL_ADDRESS = 'it has a private address; set public_address in next_hop.pools';
+const NO_POOL_ADDRESS = 'it has no public address; set public_address in next_hop.pools to one';
 
 export class DomainChecker {
   readonly #resolver: DnsResolver;
