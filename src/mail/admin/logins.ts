@@ -12,6 +12,7 @@ import {
   generatePassword,
   type LoginRecord,
   loginWithoutPassword,
+  withoutOverlap,
   withPassword,
 } from '../lists/login-record.js';
 import { ListSummaries } from '../lists/summaries.js';
@@ -152,10 +153,9 @@ export async function disableLogin(
       throw new RefusedChangeError('missing', `no node has a login ${name}; ${advice}`);
     }
     isStored = Boolean(login?.password);
-    const record = login ?? loginWithoutPassword(name);
     // The old password of a rotation may be the stolen one, and must not work again after `enable`.
-    const previous = record.previous && { ...record.previous, until: 0 };
-    return { ...record, previous, isDisabled: true };
+    const record = login && withoutOverlap(login, Math.floor(access.clock.now()));
+    return { ...(record ?? loginWithoutPassword(name)), isDisabled: true };
   });
   const ignoring = runningNodes(access).filter(
     (node) => !isStored && hasFileLogin(node, name) && !secretIdsOf(node).includes(secretId),

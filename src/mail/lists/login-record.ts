@@ -40,6 +40,13 @@ export function withPassword(
   };
 }
 
+/** Revokes the previous password. The new `setAt` also ends the sessions that may have used it. */
+export function withoutOverlap(login: LoginRecord, now: number): LoginRecord {
+  const { password, previous } = login;
+  if (password === null || previous === null || previous.until <= now) return login;
+  return { ...login, password: { ...password, setAt: now }, previous: { ...previous, until: 0 } };
+}
+
 /** Disabling a login that has vanished from the store writes a record without its password. */
 export function withVanishedLogin(stored: LoginRecord, vanished: LoginRecord): LoginRecord {
   if (stored.password !== null || vanished.password === null) return stored;
