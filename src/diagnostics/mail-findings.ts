@@ -68,8 +68,9 @@ async function keptMailFindings(store: JobStore, namespace: string): Promise<Fin
       member: '',
       what: `${pluralize(resendable, 'failed message')} with an undeliverable bounce`,
       advice:
-        'The senders were not told. helios-cli queue --unreported shows the reasons. Within ' +
-        'queue.failed_retention, use queue resend --unreported, or queue delete --unreported.',
+        'The senders were not told. helios-cli queue --resendable shows the reasons. Fix the ' +
+        'cause within queue.failed_retention, then run helios-cli queue resend --resendable. ' +
+        'To give up on this mail, use queue delete --resendable.',
     });
   }
   if (unreported > resendable) {

@@ -36,6 +36,7 @@ const FILTER_OPTIONS: readonly SubcommandOption[] = [
   },
   ...MESSAGE_FILTER_OPTIONS,
   { flags: '--unreported', help: 'only kept mail whose bounce was undeliverable' },
+  { flags: '--resendable', help: 'only unreported mail that a resend may deliver' },
   { flags: '--older <age>', help: 'minimum age, such as 30m or 2d', read: parseDurationMs },
   NAMESPACE,
 ];

@@ -56,9 +56,12 @@ export async function keepFailed(
     (to) => bounce === null || !wantsNotice(facts.envelope.dsn ?? {}, to, 'FAILURE'),
   );
   const reported = failed.filter((to) => !silent.includes(to));
+  // Futile recipients get a batch of their own, so that a resend can skip them.
+  const hopeful = reported.filter((to) => !futile.has(to));
+  const hopeless = reported.filter((to) => futile.has(to));
   try {
     await queue.keep(job, [
-      ...(reported.length > 0 ? [batchOf(reported, bounce!.id)] : []),
+      ...[hopeful, hopeless].flatMap((to) => (to.length > 0 ? [batchOf(to, bounce!.id)] : [])),
       ...(silent.length > 0 ? [batchOf(silent, '')] : []),
     ]);
   } catch (error) {

@@ -1,5 +1,6 @@
 // Tells whether an operator could get failed mail delivered by fixing something and resending it.
-// The answer only sets the urgency of a report: the mail is kept either way (last-copy.ts).
+// The answer sets the urgency of a report, and what `--resendable` selects. The mail is kept either
+// way (last-copy.ts).
 
 import { causeOf, deniesRelaying } from '../reply-causes.js';
 import { enhancedCode } from '../smtp-reply.js';

@@ -39,7 +39,13 @@ import { deletePauses, pausesAffecting } from './pause-records.js';
 import type { MailPayload } from './queue.js';
 import { QueueScan } from './queue-scan.js';
 import { Removals } from './removals.js';
-import { envelopeOf, MailResender, type OnResendRefused, resendableBatches } from './resend.js';
+import {
+  envelopeOf,
+  MailResender,
+  type OnResendRefused,
+  type ResendChoice,
+  resendableBatches,
+} from './resend.js';
 
 const TO_MAIL_STATE = {
   ready: 'incoming',
@@ -59,6 +65,8 @@ export interface MailFilter extends MessageFilter {
   readonly olderThanMs?: number;
   /** Only kept mail whose bounce has failed, by default in any state. */
   readonly unreported?: boolean;
+  /** With `unreported`: only the recipients to whom a resend may deliver. */
+  readonly resendable?: boolean;
   /** Only these messages. */
   readonly ids?: readonly string[];
 }
@@ -69,12 +77,14 @@ interface MailFilterInput extends MessageFilter {
   /** In ms. */
   readonly older?: number | undefined;
   readonly unreported?: 'true' | true | undefined;
+  readonly resendable?: true | undefined;
 }
 
 /** Has a property only for each condition that was given. */
 export function filterOf(input: MailFilterInput): MailFilter {
-  const { state: states, from, to, login, older: olderThanMs, unreported } = input;
-  const given = { states, from, to, login, olderThanMs, unreported: unreported && true };
+  const { state: states, from, to, login, older: olderThanMs, resendable } = input;
+  const unreported = (input.unreported ?? resendable) && true;
+  const given = { states, from, to, login, olderThanMs, unreported, resendable };
   return Object.fromEntries(Object.entries(given).filter(([, value]) => value !== undefined));
 }
 
@@ -248,7 +258,7 @@ export class QueueControl {
     for (let at = 0; at < ids.length; at += IDS_PER_PAGE) {
       const page = ids.slice(at, at + IDS_PER_PAGE);
       await endPausesOf(page);
-      changed.push(...(await this.#applyChange(what, page, true, onRefused)));
+      changed.push(...(await this.#applyChange(what, page, 'id', onRefused)));
     }
     return changed;
   }
@@ -280,13 +290,13 @@ export class QueueControl {
   async #applyChange(
     what: MailChange,
     ids: readonly string[],
-    isById: boolean,
+    choice: ResendChoice,
     onRefused?: OnResendRefused,
   ): Promise<boolean[]> {
     if (what === 'resend') {
       const limit = pLimit(CONCURRENT_RESENDS);
       return Promise.all(
-        ids.map((id) => limit(() => this.#resender.resend(id, isById, onRefused))),
+        ids.map((id) => limit(() => this.#resender.resend(id, choice, onRefused))),
       );
     }
     const changed = await this.#changeJobs(what, ids);
@@ -381,7 +391,7 @@ export class QueueControl {
         .filter((entry) => what !== 'resend' || isKeptFor(entry, filter))
         .map(({ id }) => id);
       await endPausesOf(ids);
-      const changed = await this.#applyChange(what, ids, false, onRefused);
+      const changed = await this.#applyChange(what, ids, choiceOf(filter), onRefused);
       count += changed.filter(Boolean).length;
       onProgress(count);
     }
@@ -416,7 +426,7 @@ export class QueueControl {
     for await (const page of this.#jobPages(filter, scan)) {
       const wanted = page.filter((job) => states.includes(stateOf(job, now)));
       const { jobs, contents } = await this.#withPayloads(wanted);
-      const entries = await this.#entriesOf(jobs, contents, now);
+      const entries = await this.#entriesOf(jobs, contents, now, choiceOf(filter));
       yield entries.filter((entry, at) => {
         // The login of a damaged message is unknown.
         if (filter.login !== undefined && contents[at] === null) return false;
@@ -456,6 +466,7 @@ export class QueueControl {
     jobs: readonly JobSummary[],
     contents: readonly (MailPayload | null)[],
     now: number,
+    choice: ResendChoice = 'filter',
   ): Promise<MailEntry[]> {
     const failed = jobs.filter((_, at) => contents[at]?.failures?.length).map(({ id }) => id);
     const copies = new Map(
@@ -464,7 +475,7 @@ export class QueueControl {
     return jobs.map((job, at) =>
       withKept(
         entryOf(job, contents[at] ?? null, now),
-        resendableBatches(copies.get(job.id), contents[at]),
+        resendableBatches(copies.get(job.id), contents[at], choice),
       ),
     );
   }
@@ -568,6 +579,10 @@ function withKept(entry: MailEntry, batches: readonly KeptBatch[]): MailEntry {
     ...entry,
     kept: { to, isUnreported: batches.some(({ state }) => state === 'unreported') },
   };
+}
+
+function choiceOf({ resendable }: MailFilter): ResendChoice {
+  return resendable ? 'resendable' : 'filter';
 }
 
 function isKeptFor(entry: MailEntry, { to }: MailFilter): boolean {

@@ -28,6 +28,9 @@ export function describeRefusal({ id, to, reason }: ResendRefusal): string {
 /** The body of an interrupted resend is collected after this time. */
 const ORPHAN_TTL_MS = 1_800_000;
 
+/** How an operator has chosen the mail. `resendable` is the filter of that name. */
+export type ResendChoice = 'id' | 'filter' | 'resendable';
+
 /**
  * The batches whose failure was recorded. After a crash, the others may have been delivered. The
  * sender has probably read a relayed bounce, so only a resend by ID includes its batch.
@@ -35,12 +38,15 @@ const ORPHAN_TTL_MS = 1_800_000;
 export function resendableBatches(
   copy: KeptCopy | null | undefined,
   content: MailPayload | null | undefined,
-  isById = false,
+  choice: ResendChoice,
 ): KeptBatch[] {
   if (!copy || !content) return [];
   const failed = new Set(content.failures.map(({ to }) => to));
   return copy.batches
-    .filter(({ state }) => isById || state !== 'relayed')
+    .filter(({ state }) => choice === 'id' || state !== 'relayed')
+    .filter(
+      ({ state, isFutile }) => choice !== 'resendable' || (state === 'unreported' && !isFutile),
+    )
     .filter((batch) => envelopeOf(batch).to.every((to) => failed.has(to)));
 }
 
@@ -75,20 +81,21 @@ export class MailResender {
    * False if nothing was resent. Refused recipients stay kept. Repeated and concurrent calls send
    * the message once.
    */
-  resend(id: string, isById: boolean, onRefused?: OnResendRefused): Promise<boolean> {
+  resend(id: string, choice: ResendChoice, onRefused?: OnResendRefused): Promise<boolean> {
     const running =
       this.#running.get(id) ??
-      this.#resend(id, isById, onRefused).finally(() => this.#running.delete(id));
+      this.#resend(id, choice, onRefused).finally(() => this.#running.delete(id));
     this.#running.set(id, running);
     return running;
   }
 
-  async #resend(id: string, isById: boolean, onRefused?: OnResendRefused): Promise<boolean> {
+  async #resend(id: string, choice: ResendChoice, onRefused?: OnResendRefused): Promise<boolean> {
     const [job, [copy]] = await Promise.all([this.#jobs.admin.get(id), this.#kept.copiesOf([id])]);
     if (job === null || !copy) return false;
     const content = job.payload as MailPayload;
+    const isById = choice === 'id';
     let isResent = false;
-    for (const batch of resendableBatches(copy, content, isById)) {
+    for (const batch of resendableBatches(copy, content, choice)) {
       const refusals = await this.#admission.refusals(content, envelopeOf(batch).to, isById);
       for (const [to, reason] of refusals) onRefused?.({ id, to, reason });
       const envelope = await this.#setAside(id, content.facts, batch, refusals);

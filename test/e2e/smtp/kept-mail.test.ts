@@ -2,7 +2,9 @@
 
 import { buffer } from 'node:stream/consumers';
 import { expect, it, onTestFinished, vi } from 'vitest';
+import { splitAdvice } from '../../../src/base/advice-commands.js';
 import { Rng } from '../../../src/base/rng.js';
+import { mailFindings } from '../../../src/diagnostics/mail-findings.js';
 import { KeptRoom } from '../../../src/mail/queue/kept-room.js';
 import { silentLogger } from '../../../src/observe/logger.js';
 import { systemClock } from '../../../src/platform/clock.js';
@@ -119,6 +121,32 @@ it('only warns of a mistyped address whose sender has no mailbox', async () => {
     `problem: 1 failed message with an undeliverable bounce\n${warning}`,
   );
   expect(await service().metrics.registry.metrics()).toMatch(/^queue_resendable_messages\S* 1$/m);
+});
+
+it("resends nothing to unknown mailboxes if the operator follows doctor's advice", async () => {
+  const blocked = '554 5.7.1 Client host blocked using RBL';
+  const hop = await start(answering({ '<real': blocked, RCPT: '550 5.1.1 No such user' }));
+  const futile = await submit({ to: ['typo1@b.test'] });
+  const mixed = await submit({ to: ['typo2@b.test', 'real1@b.test'] });
+  await submit({ to: ['real2@b.test'] });
+  await untilUnreported(3);
+  const [problem] = await mailFindings(service().store, 'helios:mail:');
+  const [list = [], resend = []] = splitAdvice(problem!.advice)
+    .filter(({ isCommand }) => isCommand)
+    .map(({ text }) => text.split(' ').slice(1));
+  const { out } = await at(store, ...list);
+  expect([out.includes(mixed), out.includes(futile)]).toEqual([true, false]);
+
+  hop.script = acceptsAll;
+  expect((await at(store, ...resend)).out).toBe('2 messages resent.');
+  await untilDrained();
+  const recipients = () => hop.received.flatMap(({ to }) => to).sort();
+  expect(recipients()).toEqual(['real1@b.test', 'real2@b.test']);
+  expect(await rig.doctor()).toBe('warning: 2 undeliverable messages whose bounce has failed too');
+
+  expect((await at(store, 'queue', 'resend', '--unreported')).out).toBe('2 messages resent.');
+  await untilDrained();
+  expect(recipients().slice(2)).toEqual(['typo1@b.test', 'typo2@b.test']);
 });
 
 it('drops mail to mistyped addresses before older resendable mail, and reports no loss', async () => {
