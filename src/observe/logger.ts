@@ -1,5 +1,5 @@
-// Structured logging on top of pino. Messages are constant strings so that they can be searched
-// for, and variable data goes into fields.
+// Structured logging, as text or as JSON from pino. Messages are constant strings so that they can
+// be searched for, and variable data goes into fields.
 
 import pino from 'pino';
 import { OperationalError } from '../base/errors.js';
@@ -25,8 +25,6 @@ export interface LogOptions {
   readonly format: 'text' | 'json';
   /** A file to append to; empty for standard output. */
   readonly file: string;
-  /** Whether text lines start with the time. Default true. */
-  readonly timestamps?: boolean;
   /** Custom text formatters, by scope. */
   readonly forms?: Readonly<Record<string, TextForm>>;
 }
@@ -50,92 +48,86 @@ export interface ProcessLog extends LogOutput {
   fatal(error: unknown): void;
 }
 
+type Severity = Exclude<LogLevel, 'silent'> | 'fatal';
+type EventWriter = (severity: Severity, scope: string, event: string, fields?: LogFields) => void;
+
+const RANKS = { debug: 0, info: 1, warn: 2, error: 3, fatal: 4, silent: 5 } as const;
 const ROOT_SCOPE = 'helios';
 const STANDARD_ERROR = 2;
 
 /** Throws E_LOG_FILE if the file cannot be written. */
 export function createLogger(options: LogOptions): ProcessLog {
   const sink = new LogSink(options.file);
-  const everywhere: LineWriter = {
-    write(line) {
-      if (options.file !== '') sink.write(line);
-      sink.flush();
-      new LogSink('', STANDARD_ERROR).write(line);
+  const writerTo = options.format === 'json' ? jsonWriter : textWriter;
+  const write = writerTo((lines) => sink.write(lines), options.forms);
+  const writeEverywhere = writerTo((lines) => {
+    if (options.file !== '') sink.write(lines);
+    sink.flush();
+    new LogSink('', STANDARD_ERROR).write(lines);
+  });
+  let { level } = options;
+  const root = scopedLogger(ROOT_SCOPE, (severity, scope, event, fields) => {
+    if (RANKS[severity] >= RANKS[level]) write(severity, scope, event, fields);
+  });
+  return {
+    ...root,
+    get level() {
+      return level;
+    },
+    setLevel(next) {
+      level = next;
+    },
+    reopen() {
+      try {
+        sink.reopen();
+      } catch (error) {
+        root.error('Failed to reopen the log file; still writing to the old one', { error });
+      }
+    },
+    flush: () => sink.flush(),
+    fatal(error) {
+      if (error instanceof OperationalError) {
+        writeEverywhere('fatal', error.code, error.message);
+      } else {
+        const stack = error instanceof Error ? error.stack : undefined;
+        writeEverywhere('fatal', 'bug', String(error), { stack });
+      }
     },
   };
-  const fatalLogger = createPino(everywhere, options, 'fatal');
-  return new PinoOutput(createPino(sink, options, options.level), fatalLogger, sink);
 }
 
-interface LineWriter {
-  write(line: string): void;
+function scopedLogger(scope: string, write: EventWriter): Logger {
+  return {
+    child: (other) => scopedLogger(other, write),
+    debug: (event, fields) => write('debug', scope, event, fields),
+    info: (event, fields) => write('info', scope, event, fields),
+    warn: (event, fields) => write('warn', scope, event, fields),
+    error: (event, fields) => write('error', scope, event, fields),
+  };
 }
 
-function createPino(
-  lines: LineWriter,
-  { format, timestamps = true, forms = {} }: LogOptions,
-  level: LogLevel | 'fatal',
-): pino.Logger {
-  return pino(
+function jsonWriter(write: (lines: string) => void): EventWriter {
+  const logger = pino(
     {
-      level,
+      level: 'debug',
       base: null,
       messageKey: 'event',
       timestamp: pino.stdTimeFunctions.isoTime,
-      formatters: {
-        level: (label) => ({ level: label }),
-        // TextStream ignores the JSON, so pino need not serialize the fields.
-        log: (fields) => (format === 'json' ? fields : {}),
-      },
+      formatters: { level: (label) => ({ level: label }) },
     },
-    format === 'json'
-      ? { write: (line) => lines.write(`${escapeControls(line.trimEnd())}\n`) }
-      : new TextStream(lines, timestamps, forms),
+    { write: (line) => write(`${escapeControls(line.trimEnd())}\n`) },
   );
+  return (severity, scope, event, fields) => logger[severity]({ scope, ...fields }, event);
 }
 
-/** A stream with this symbol gets `lastLevel`, `lastMsg` and so on from pino before each write. */
-const PINO_METADATA: unique symbol = Symbol.for('pino.metadata');
-
-/** Formats the last line as text from the properties that pino sets, instead of its JSON. */
-class TextStream {
-  readonly [PINO_METADATA] = true;
-  lastLevel = 0;
-  lastMsg = '';
-  lastObj: object = {};
-  lastTime = '';
-  readonly #writer: LineWriter;
-  readonly #showsTimestamps: boolean;
-  readonly #formatters: Readonly<Record<string, TextForm>>;
-
-  constructor(lines: LineWriter, timestamps: boolean, forms: Readonly<Record<string, TextForm>>) {
-    this.#writer = lines;
-    this.#showsTimestamps = timestamps;
-    this.#formatters = forms;
-  }
-
-  write(_json: string): void {
-    const { scope = ROOT_SCOPE, ...fields } = this.lastObj as { scope?: string };
-    const label = LEVEL_LABELS[this.lastLevel] ?? 'INFO';
-    const time = this.#showsTimestamps ? `${extractTimestamp(this.lastTime)} ` : '';
-    const texts = this.#formatters[scope]?.(this.lastMsg, fields).map(escapeControls) ?? [
-      formatText(label, scope, this.lastMsg, fields),
+function textWriter(write: (lines: string) => void, forms: LogOptions['forms'] = {}): EventWriter {
+  return (severity, scope, event, fields = {}) => {
+    const time = new Date().toISOString();
+    const texts = forms[scope]?.(event, fields).map(escapeControls) ?? [
+      formatText(severity.toUpperCase(), scope, event, fields),
     ];
-    this.#writer.write(texts.map((text) => `${time}${text}\n`).join(''));
-  }
-}
-
-const LEVEL_LABELS: Readonly<Record<number, string>> = {
-  20: 'DEBUG',
-  30: 'INFO',
-  40: 'WARN',
-  50: 'ERROR',
-  60: 'FATAL',
-};
-
-/** pino provides the time as the JSON fragment `,"time":"..."`. */
-function extractTimestamp(fragment: string): string {
-  return /"([0-9T:.Z-]+)"/.exec(fragment)?.[1] ?? fragment;
+    write(texts.map((text) => `${time} ${text}\n`).join(''));
+  };
 }
 
 /** One line of the text format, without time and newline. */
@@ -155,78 +147,6 @@ function fieldText(value: unknown): string {
   }
   if (typeof value === 'object' && value !== null) return JSON.stringify(value);
   return String(value);
-}
-
-class PinoLogger implements Logger {
-  readonly #pino: pino.Logger;
-  readonly #scope: string;
-
-  constructor(root: pino.Logger, scope: string) {
-    this.#pino = root;
-    this.#scope = scope;
-  }
-
-  child(scope: string): Logger {
-    return new PinoLogger(this.#pino, scope);
-  }
-
-  debug(event: string, fields?: LogFields): void {
-    this.#pino.debug({ scope: this.#scope, ...fields }, event);
-  }
-
-  info(event: string, fields?: LogFields): void {
-    this.#pino.info({ scope: this.#scope, ...fields }, event);
-  }
-
-  warn(event: string, fields?: LogFields): void {
-    this.#pino.warn({ scope: this.#scope, ...fields }, event);
-  }
-
-  error(event: string, fields?: LogFields): void {
-    this.#pino.error({ scope: this.#scope, ...fields }, event);
-  }
-}
-
-class PinoOutput extends PinoLogger implements ProcessLog {
-  readonly #root: pino.Logger;
-  readonly #fatalLogger: pino.Logger;
-  readonly #sink: LogSink;
-
-  constructor(root: pino.Logger, fatalLogger: pino.Logger, sink: LogSink) {
-    super(root, ROOT_SCOPE);
-    this.#root = root;
-    this.#fatalLogger = fatalLogger;
-    this.#sink = sink;
-  }
-
-  get level(): LogLevel {
-    return this.#root.level as LogLevel;
-  }
-
-  setLevel(level: LogLevel): void {
-    this.#root.level = level;
-  }
-
-  reopen(): void {
-    try {
-      this.#sink.reopen();
-    } catch (error) {
-      this.error('Failed to reopen the log file; still writing to the old one', { error });
-    }
-  }
-
-  flush(): void {
-    this.#sink.flush();
-  }
-
-  fatal(error: unknown): void {
-    if (error instanceof OperationalError) {
-      this.#fatalLogger.fatal({ scope: error.code }, error.message);
-    } else {
-      const stack = error instanceof Error ? error.stack : undefined;
-      this.#fatalLogger.fatal({ scope: 'bug', stack }, String(error));
-    }
-  }
 }
 
 export const silentLogger: Logger = {

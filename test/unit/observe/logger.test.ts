@@ -11,7 +11,9 @@ import { HAS_DEV_FULL } from '../../harness/system-features.js';
 
 let directory: string;
 let file: string;
-const readLog = (name = file): string => readFileSync(name, 'utf8');
+const TIME = /^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{3}Z /gm;
+/** Without the times of text lines. */
+const readLog = (name = file): string => readFileSync(name, 'utf8').replace(TIME, '');
 
 beforeEach(() => {
   directory = mkdtempSync(join(tmpdir(), 'helios-log-'));
@@ -30,7 +32,7 @@ async function waitForLines(logger: LogOutput, lines: number, name = file): Prom
 
 describe('text format', () => {
   it('writes lines in the expected format', async () => {
-    const logger = createLogger({ level: 'info', format: 'text', file, timestamps: false });
+    const logger = createLogger({ level: 'info', format: 'text', file });
     const raft = logger.child('raft');
     raft.info('Starting election', { term: 2 });
     raft.info('Won election', { votes: 2, term: 2 });
@@ -44,11 +46,12 @@ describe('text format', () => {
     ]);
   });
 
-  it('starts lines with the time unless configured otherwise', async () => {
+  it('starts lines with the time', async () => {
     const logger = createLogger({ level: 'info', format: 'text', file });
     logger.warn('First', { a: 1 });
     logger.child('peer').error('Second');
-    const [first, second] = await waitForLines(logger, 2);
+    await waitForLines(logger, 2);
+    const [first, second] = readFileSync(file, 'utf8').split('\n');
     expect(first).toMatch(
       /^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{3}Z \[WARN\] helios: First \[a 1\]$/,
     );
@@ -90,7 +93,7 @@ describe('output', () => {
   });
 
   it('changes its level at runtime, also for child loggers', async () => {
-    const logger = createLogger({ level: 'info', format: 'text', file, timestamps: false });
+    const logger = createLogger({ level: 'info', format: 'text', file });
     const child = logger.child('x');
     child.debug('hidden');
     logger.setLevel('debug');
@@ -102,7 +105,7 @@ describe('output', () => {
   });
 
   it('keeps the old file if the new one cannot be opened after rotation', async () => {
-    const logger = createLogger({ level: 'info', format: 'text', file, timestamps: false });
+    const logger = createLogger({ level: 'info', format: 'text', file });
     const rotated = join(directory, 'out.log.1');
     renameSync(file, rotated);
     mkdirSync(file);
@@ -114,7 +117,7 @@ describe('output', () => {
   });
 
   it('logs the reason for a fatal error at any log level', () => {
-    const logger = createLogger({ level: 'silent', format: 'text', file, timestamps: false });
+    const logger = createLogger({ level: 'silent', format: 'text', file });
     logger.fatal(new OperationalError('E_LOCKED', 'data directory in use by 42'));
     logger.fatal(new AssertionError('match <= last'));
     expect(readLog()).toMatch(
@@ -131,7 +134,7 @@ describe('output', () => {
   });
 
   it('writes to a new file after rotation and reopen', async () => {
-    const logger = createLogger({ level: 'info', format: 'text', file, timestamps: false });
+    const logger = createLogger({ level: 'info', format: 'text', file });
     logger.info('before');
     await waitForLines(logger, 1);
     const rotated = join(directory, 'out.log.1');
