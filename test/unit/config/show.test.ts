@@ -2,11 +2,11 @@
 
 import { readFileSync } from 'node:fs';
 import { expect, it } from 'vitest';
-import { redisTable, settingsTable } from '../../../src/config/show.js';
 import { POLICY } from '../../../src/mail/policy/settings.js';
 import { PROXY } from '../../../src/mail/proxy/settings.js';
 import { MAIL } from '../../../src/mail/settings/settings.js';
 import { ATLASD } from '../../../src/store/settings/atlas-settings.js';
+import { redisTable, settingsTable } from './settings-table.js';
 import { membersOf } from './settings-type.js';
 
 /** The rows that all mail programs share, and then the other rows of each program. */
