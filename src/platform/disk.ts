@@ -6,6 +6,7 @@
 
 import fs, { promises as fsp } from 'node:fs';
 import { dirname } from 'node:path';
+import { promisify } from 'node:util';
 import { DiskError } from './disk-fault.js';
 import { waitForDisk } from './disk-wait.js';
 import { lockFile } from './lock-file.js';
@@ -111,8 +112,6 @@ export async function readStart(disk: Disk, path: string, length: number): Promi
   }
 }
 
-/** The kernel's limit for buffers in one writev. */
-const IOV_MAX = 1024;
 /**
  * Up to this size, appends are written synchronously: copying to the page cache takes less time
  * than using the thread pool (measured: 40 us less CPU time, 70 us less latency).
@@ -124,10 +123,6 @@ class SystemFile implements DiskFile {
   readonly #path: string;
   readonly #inode: number;
   #size: number;
-  #buffers: readonly Uint8Array[] = [];
-  #onAppendDone: ((error: Error | null) => void) | null = null;
-  #nextBuffer = 0;
-  #expectedBytes = 0;
 
   constructor(fd: number, path: string, { size, ino }: fs.Stats) {
     this.#inode = ino;
@@ -141,10 +136,17 @@ class SystemFile implements DiskFile {
   }
 
   append(buffers: readonly Uint8Array[], done: (error: Error | null) => void): void {
-    this.#buffers = buffers;
-    this.#nextBuffer = 0;
-    this.#onAppendDone = done;
-    this.#writeNextBatch();
+    let expected = 0;
+    for (const buffer of buffers) expected += buffer.length;
+    const onWritten = (error: Error | null, count: number): void => {
+      if (error === null) this.#size += count;
+      const cause = error ?? (count < expected ? shortWriteError(count, expected) : null);
+      done(cause && new DiskError('write', this.#path, cause));
+    };
+    // libuv splits a list that is longer than the kernel's limit for one writev.
+    if (expected <= SYNCHRONOUS_BYTES_MAX) this.#writeSynchronously(buffers, onWritten);
+    else if (buffers.length === 1) fs.write(this.#fd, buffers[0]!, onWritten);
+    else fs.writev(this.#fd, buffers, onWritten);
   }
 
   overwrite(position: number, bytes: Uint8Array): void {
@@ -166,21 +168,18 @@ class SystemFile implements DiskFile {
   async read(position: number, room: Buffer): Promise<number> {
     let at = 0;
     while (at < room.length) {
-      const got = await this.#readSome(room, at, position + at);
-      if (got === 0) break;
-      at += got;
+      const { bytesRead } = await wrapErrors('read', this.#path, () =>
+        promisify(fs.read)(this.#fd, room, at, room.length - at, position + at),
+      );
+      if (bytesRead === 0) break;
+      at += bytesRead;
     }
     return at;
   }
 
-  truncate(length: number): Promise<void> {
-    return new Promise((resolve, reject) => {
-      fs.ftruncate(this.#fd, length, (error) => {
-        if (error !== null) return reject(new DiskError('truncate', this.#path, error));
-        this.#size = length;
-        resolve();
-      });
-    });
+  async truncate(length: number): Promise<void> {
+    await wrapErrors('truncate', this.#path, () => promisify(fs.ftruncate)(this.#fd, length));
+    this.#size = length;
   }
 
   async isDeleted(): Promise<boolean> {
@@ -194,72 +193,25 @@ class SystemFile implements DiskFile {
   }
 
   close(): Promise<void> {
-    return new Promise((resolve, reject) => {
-      fs.close(this.#fd, (error) => {
-        if (error !== null && error !== undefined) {
-          reject(new DiskError('close', this.#path, error));
-        } else resolve();
-      });
-    });
+    return wrapErrors('close', this.#path, () => promisify(fs.close)(this.#fd));
   }
 
-  #writeNextBatch(): void {
-    const whole = this.#nextBuffer === 0 && this.#buffers.length <= IOV_MAX;
-    const part = whole
-      ? this.#buffers
-      : this.#buffers.slice(this.#nextBuffer, this.#nextBuffer + IOV_MAX);
-    this.#nextBuffer += part.length;
-    let expected = 0;
-    for (const buffer of part) expected += buffer.length;
-    this.#expectedBytes = expected;
-    if (whole && expected <= SYNCHRONOUS_BYTES_MAX) {
-      this.#writeSynchronously(part);
-      return;
-    }
-    if (part.length === 1) fs.write(this.#fd, part[0]!, this.#onWritten);
-    else fs.writev(this.#fd, part, this.#onWritten);
-  }
-
-  #writeSynchronously(part: readonly Uint8Array[]): void {
+  #writeSynchronously(
+    buffers: readonly Uint8Array[],
+    done: (error: Error | null, count: number) => void,
+  ): void {
     let count = 0;
     let fault: Error | null = null;
     try {
       count = waitForDisk(() =>
-        part.length === 1 ? fs.writeSync(this.#fd, part[0]!) : fs.writevSync(this.#fd, part),
+        buffers.length === 1
+          ? fs.writeSync(this.#fd, buffers[0]!)
+          : fs.writevSync(this.#fd, buffers),
       );
     } catch (error) {
       fault = error as Error;
     }
-    this.#onWritten(fault, count);
-  }
-
-  readonly #onWritten = (error: Error | null, count: number): void => {
-    if (error === null) this.#size += count;
-    const short = error === null && count < this.#expectedBytes;
-    if (error !== null || short) {
-      const cause = error ?? shortWriteError(count, this.#expectedBytes);
-      this.#finishAppend(new DiskError('write', this.#path, cause));
-    } else if (this.#nextBuffer < this.#buffers.length) {
-      this.#writeNextBatch();
-    } else {
-      this.#finishAppend(null);
-    }
-  };
-
-  #finishAppend(error: Error | null): void {
-    const done = this.#onAppendDone!;
-    this.#onAppendDone = null;
-    this.#buffers = [];
-    done(error);
-  }
-
-  #readSome(buffer: Buffer, at: number, position: number): Promise<number> {
-    return new Promise((resolve, reject) => {
-      fs.read(this.#fd, buffer, at, buffer.length - at, position, (error, count) => {
-        if (error !== null) reject(new DiskError('read', this.#path, error));
-        else resolve(count);
-      });
-    });
+    done(fault, count);
   }
 }
 
@@ -319,12 +271,7 @@ export const systemDisk: Disk = {
       const { O_RDWR, O_APPEND, O_CREAT } = fs.constants;
       const writeFlags = O_RDWR | (inPlace ? 0 : O_APPEND) | (create ? O_CREAT : 0);
       const flags = readOnly ? READ_ONLY_FLAGS : writeFlags;
-      const fd = await new Promise<number>((resolve, reject) => {
-        fs.open(path, flags, 0o640, (error, opened) => {
-          if (error !== null) reject(error);
-          else resolve(opened);
-        });
-      });
+      const fd = await promisify(fs.open)(path, flags, 0o640);
       return new SystemFile(
         fd,
         path,
@@ -360,5 +307,5 @@ export const systemDisk: Disk = {
     }),
   volumeOf,
   openScratch,
-  lock: (path) => lockFile(path),
+  lock: lockFile,
 };

@@ -2,6 +2,7 @@
 // the moment at which a thread finishes cannot be reproduced.
 
 import { type ScryptOptions, scrypt } from 'node:crypto';
+import { promisify } from 'node:util';
 import { verifyCrypt } from './crypt-thread.js';
 
 export interface Hashing {
@@ -15,12 +16,6 @@ export interface Hashing {
 }
 
 export const systemHashing: Hashing = {
-  scrypt: (password, salt, length, options) =>
-    new Promise((resolve, reject) => {
-      scrypt(password, salt, length, options, (error, key) => {
-        if (error === null) resolve(key);
-        else reject(error);
-      });
-    }),
+  scrypt: promisify<string, string | Buffer, number, ScryptOptions, Buffer>(scrypt),
   verifyCrypt,
 };

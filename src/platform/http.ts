@@ -1,11 +1,16 @@
 // An HTTP server: a handler gets a request and returns a response. The number of connections, the
 // size of bodies and the time to receive a request are limited. Errors are JSON: {"error": "..."}.
 
-import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
+import {
+  createServer,
+  type IncomingMessage,
+  type Server,
+  type ServerResponse,
+  STATUS_CODES,
+} from 'node:http';
 import type { Server as NetServer, Socket } from 'node:net';
 import { limitClients } from './descriptors.js';
-import { LISTEN_BACKLOG } from './listen.js';
-import { remoteAddressOf } from './net.js';
+import { listenOn, remoteAddressOf } from './net.js';
 
 export interface HttpConnection {
   /** `address:port` of the client, with IPv6 addresses in brackets. */
@@ -105,7 +110,10 @@ export const CLOSE_MS_MAX = 5000;
 const TOO_MANY_CONNECTIONS = 'too many connections; try again later';
 
 /** Rejects with the system's error (EADDRINUSE, EACCES, ...). */
-export function listenHttp(options: HttpOptions, handler: HttpHandler): Promise<HttpListener> {
+export async function listenHttp(
+  options: HttpOptions,
+  handler: HttpHandler,
+): Promise<HttpListener> {
   const connections = new Connections(options.connectionsMax);
   const limits = {
     requestTimeout: REQUEST_MS_MAX,
@@ -129,16 +137,9 @@ export function listenHttp(options: HttpOptions, handler: HttpHandler): Promise<
   guardConnections(server, connections, options.tls ?? null);
   limitClients(server, options.tls ? '' : rawErrorResponse(503, TOO_MANY_CONNECTIONS));
   const close = gracefulCloser(server);
-  return new Promise((resolve, reject) => {
-    server.once('error', reject);
-    server.listen({ host: options.host, port: options.port, backlog: LISTEN_BACKLOG }, () => {
-      server.off('error', reject);
-      server.on('error', (error) => options.onError?.(error));
-      const address = server.address();
-      const port = typeof address === 'object' && address !== null ? address.port : options.port;
-      resolve({ port, close });
-    });
-  });
+  const { port } = await listenOn(server, options);
+  server.on('error', (error) => options.onError?.(error));
+  return { port, close };
 }
 
 /** Applies TLS and the connection limit before the HTTP server sees a socket. */
@@ -381,17 +382,10 @@ function parserErrorResponse(code: string | undefined): [status: number, message
   return [400, 'this is not a valid HTTP request'];
 }
 
-const REASON_PHRASES: Readonly<Record<number, string>> = {
-  400: 'Bad Request',
-  408: 'Request Timeout',
-  431: 'Request Header Fields Too Large',
-  503: 'Service Unavailable',
-};
-
 function rawErrorResponse(status: number, message: string): string {
   const body = errorBody(message);
   const head = [
-    `HTTP/1.1 ${status} ${REASON_PHRASES[status]}`,
+    `HTTP/1.1 ${status} ${STATUS_CODES[status]}`,
     'Content-Type: application/json',
     `Content-Length: ${body.length}`,
     'Connection: close',

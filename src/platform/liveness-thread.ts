@@ -16,45 +16,29 @@ export type WorkerMessage = LivenessOrder | LinkIdentity;
 
 const HEAP_LIMITS = { maxYoungGenerationSizeMb: 1, maxOldGenerationSizeMb: 32 };
 
-export class WorkerLiveness implements LivenessThread {
-  readonly #ticks = new MainThreadTicks();
+export class WorkerLiveness extends MainThreadTicks implements LivenessThread {
   readonly #worker: Worker;
 
   /** `failed` is called if the thread crashes. */
   constructor(tickMs: number, identity: LinkIdentity, failed: (error: Error) => void) {
-    const workerData: WorkerData = { words: this.#ticks.words, diskCallCounter, tickMs, identity };
+    super();
+    const workerData: WorkerData = { words: this.words, diskCallCounter, tickMs, identity };
     const program = new URL('./liveness-worker.cjs', import.meta.url);
     this.#worker = new Worker(program, { workerData, execArgv: [], resourceLimits: HEAP_LIMITS });
     this.#worker.on('error', failed);
     this.#worker.unref();
   }
 
-  tick(delayed: boolean): void {
-    this.#ticks.tick(delayed);
-  }
-
-  sleepUntil(time: number): void {
-    this.#ticks.sleepUntil(time);
-  }
-
-  enterScript(): void {
-    this.#ticks.enterScript();
-  }
-
   order(order: LivenessOrder): void {
-    this.#post(order);
+    this.#worker.postMessage(order);
   }
 
   /** New connections use this identity. */
   identify(identity: LinkIdentity): void {
-    this.#post(identity);
+    this.#worker.postMessage(identity);
   }
 
   async stop(): Promise<void> {
     await this.#worker.terminate();
-  }
-
-  #post(message: WorkerMessage): void {
-    this.#worker.postMessage(message);
   }
 }

@@ -1,6 +1,7 @@
 // Listens on a Unix socket. By default the socket is world-writable, so the directory's permissions
 // control access.
 
+import { once } from 'node:events';
 import { lstatSync, unlinkSync } from 'node:fs';
 import { connect, type Server } from 'node:net';
 import { OperationalError } from '../base/errors.js';
@@ -31,27 +32,21 @@ export async function listenOnPath(
   }
 }
 
-function listen(server: Server, path: string, isPublic: boolean): Promise<void> {
-  return new Promise((resolve, reject) => {
-    server.once('error', reject);
-    const access = { readableAll: isPublic, writableAll: isPublic };
-    server.listen({ path, ...access, backlog: LISTEN_BACKLOG }, () => {
-      server.off('error', reject);
-      resolve();
-    });
-  });
+async function listen(server: Server, path: string, isPublic: boolean): Promise<void> {
+  const access = { readableAll: isPublic, writableAll: isPublic };
+  await once(server.listen({ path, ...access, backlog: LISTEN_BACKLOG }), 'listening');
 }
 
-function isStaleSocket(path: string): Promise<boolean> {
-  if (!lstatSync(path).isSocket()) return Promise.resolve(false);
-  return new Promise((resolve) => {
-    const socket = connect(path);
-    socket.once('connect', () => {
-      socket.destroy();
-      resolve(false);
-    });
-    socket.once('error', (error) => resolve(codeOf(error) === 'ECONNREFUSED'));
-  });
+async function isStaleSocket(path: string): Promise<boolean> {
+  if (!lstatSync(path).isSocket()) return false;
+  const socket = connect(path);
+  try {
+    await once(socket, 'connect');
+    socket.destroy();
+    return false;
+  } catch (error) {
+    return codeOf(error) === 'ECONNREFUSED';
+  }
 }
 
 function codeOf(error: unknown): string {

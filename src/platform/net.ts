@@ -1,6 +1,13 @@
 // TCP connections. The simulator has its own implementation.
 
-import { connect as connectTcp, createServer, type Server, type Socket } from 'node:net';
+import { once } from 'node:events';
+import {
+  type AddressInfo,
+  connect as connectTcp,
+  createServer,
+  type Server,
+  type Socket,
+} from 'node:net';
 import { limitClients, RESP_REFUSAL } from './descriptors.js';
 import { DirectWriter, readFrom, unsentBytes } from './direct-io.js';
 import { LISTEN_BACKLOG } from './listen.js';
@@ -206,17 +213,11 @@ export function createTcpServer(at: ListenAt, accept: (socket: Socket) => void):
 }
 
 /** Rejects with the system's error. */
-export function listenOn(server: Server, at: { host: string; port: number }): Promise<Listener> {
-  return new Promise((resolve, reject) => {
-    server.once('error', reject);
-    server.listen({ host: at.host, port: at.port, backlog: LISTEN_BACKLOG }, () => {
-      server.off('error', reject);
-      const address = server.address();
-      const port = typeof address === 'object' && address !== null ? address.port : at.port;
-      const close = (): Promise<void> => new Promise((done) => server.close(() => done()));
-      resolve({ host: at.host, port, close });
-    });
-  });
+export async function listenOn(server: Server, at: ListenAt): Promise<Listener> {
+  const { host } = at;
+  await once(server.listen({ host, port: at.port, backlog: LISTEN_BACKLOG }), 'listening');
+  const { port } = server.address() as AddressInfo;
+  return { host, port, close: () => new Promise((done) => server.close(() => done())) };
 }
 
 /** `address:port` of the other side. */

@@ -35,14 +35,17 @@ export function diskConformance(make: () => Promise<{ disk: Disk; directory: str
     expect((await disk.readFile(`${directory}/a`)).latin1Slice()).toBe('onetwothree');
   });
 
-  it('appends more buffers than one writev call accepts', async () => {
-    const { disk, directory } = await make();
-    const file = await disk.open(`${directory}/a`, { create: true });
-    const texts = Array.from({ length: 5000 }, (_, i) => `${i},`);
-    await append(file, ...texts);
-    expect((await disk.readFile(`${directory}/a`)).latin1Slice()).toBe(texts.join(''));
-    await file.close();
-  });
+  it.each([5, 100])(
+    'appends more buffers of %i bytes than one writev call accepts',
+    async (size) => {
+      const { disk, directory } = await make();
+      const file = await disk.open(`${directory}/a`, { create: true });
+      const texts = Array.from({ length: 5000 }, (_, i) => `${i},`.padStart(size));
+      await append(file, ...texts);
+      expect((await disk.readFile(`${directory}/a`)).latin1Slice()).toBe(texts.join(''));
+      await file.close();
+    },
+  );
 
   it('appends after existing data, even after a truncation', async () => {
     const { disk, directory } = await make();
