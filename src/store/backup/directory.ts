@@ -6,6 +6,7 @@ import type { Disk, FileToRead } from '../../platform/disk.js';
 import { DiskError, isDiskFull } from '../../platform/disk-fault.js';
 import { SnapshotSink } from '../storage/snapshot-sink.js';
 import { DESCRIPTION, isBackupFile, isBackupName, isMarker } from './names.js';
+import { mapOverlapped } from './overlap.js';
 import { type BackupTarget, pathIn, type StoredFile, truncatedError } from './target.js';
 import { findClearTextUpgradeBackups } from './upgrade-backups.js';
 
@@ -38,16 +39,11 @@ export class Directory implements BackupTarget {
 
   async files(folder: string): Promise<readonly StoredFile[]> {
     const names = await this.#listDirectory(this.#resolvePath(folder));
-    const wanted = names.filter(isBackupFile);
-    const files: StoredFile[] = [];
-    for (let at = 0; at < wanted.length; at += OPEN_FILES_MAX) {
-      const batch = wanted.slice(at, at + OPEN_FILES_MAX).map(async (name) => {
-        const bytes = isMarker(name) ? 0 : await this.#fileSize(pathIn(folder, name));
-        return bytes === null ? [] : [{ name, bytes }];
-      });
-      files.push(...(await Promise.all(batch)).flat());
-    }
-    return files;
+    const files = await mapOverlapped(names.filter(isBackupFile), OPEN_FILES_MAX, async (name) => {
+      const bytes = isMarker(name) ? 0 : await this.#fileSize(pathIn(folder, name));
+      return bytes === null ? [] : [{ name, bytes }];
+    });
+    return files.flat();
   }
 
   clearTextUpgradeBackups(): Promise<readonly string[]> {

@@ -41,11 +41,6 @@ export class AofReader {
     return this.#transaction === null ? this.#fileOffset : this.#transactionStart;
   }
 
-  /** The currently selected database. */
-  get db(): number {
-    return this.#db;
-  }
-
   push(chunk: Buffer): void {
     this.#unparsed = this.#unparsed.length === 0 ? chunk : Buffer.concat([this.#unparsed, chunk]);
     if (this.#unparsed.length < this.#bytesNeeded) return;

@@ -8,6 +8,7 @@ import type { LoggedRecord } from '../../base/log-entry.js';
 import { type Disk, type DiskFile, readBytes } from '../../platform/disk.js';
 import type { Pacer } from '../../platform/pacer.js';
 import { decodeRecord } from './record.js';
+import { readWindow, SEGMENT_WINDOW_BYTES } from './segment-window.js';
 
 /** A closed segment, or the written part of the current one. */
 export interface HistoryFile {
@@ -18,8 +19,6 @@ export interface HistoryFile {
   readonly bytes: number;
 }
 
-/** Reads are large because each costs an event loop turn, which is slow under load. */
-const WINDOW_BYTES = 4 * 2 ** 20;
 const LINE_FEED = 10;
 
 /** Positions of the records in a file, without those truncated by later records. */
@@ -123,67 +122,32 @@ export class HistoryReader {
     this.#cachedScan = { file, path: wanted.path, first: wanted.minIndex, starts: [], ends: [] };
     const starts: number[] = [];
     const ends: number[] = [];
-    const window = new FileWindow(file, this.#pacer);
-    let offset = await window.lineEnd();
+    let window = await readWindow(file, 0, SEGMENT_WINDOW_BYTES);
+    this.#pacer.begin();
+    let offset = window.bytes.indexOf(LINE_FEED) + 1;
     for (;;) {
-      const found = await window.record(offset);
-      if (found === 'incomplete') break;
-      if (!('record' in found)) throw unreadableError(wanted.path, offset);
-      const at = found.record.index - wanted.minIndex;
-      // The record with the lowest index truncates all records written before it.
-      if (starts.length === 0 && at > 0) {
-        offset += found.end;
+      if (this.#pacer.due) await this.#pacer.rest();
+      const found = decodeRecord(window.bytes, offset - window.offset);
+      if (found === 'incomplete') {
+        if (window.endsFile) break;
+        window = await readWindow(file, offset, SEGMENT_WINDOW_BYTES, window);
+        this.#pacer.begin();
         continue;
       }
-      if (at < 0 || at > starts.length) throw unreadableError(wanted.path, offset);
+      if (!('record' in found)) throw unreadableError(wanted.path, offset);
+      const start = offset;
+      offset = window.offset + found.end;
+      const at = found.record.index - wanted.minIndex;
+      // The record with the lowest index truncates all records written before it.
+      if (starts.length === 0 && at > 0) continue;
+      if (at < 0 || at > starts.length) throw unreadableError(wanted.path, start);
       starts.length = at;
       ends.length = at;
-      starts.push(offset);
-      offset += found.end;
+      starts.push(start);
       ends.push(offset);
     }
     this.#cachedScan = { file, path: wanted.path, first: wanted.minIndex, starts, ends };
     return this.#cachedScan;
-  }
-}
-
-/** A part of a file in memory. It moves forward, and grows when a record does not fit. */
-class FileWindow {
-  readonly #file: DiskFile;
-  readonly #pacer: Pacer;
-  #bytes: Buffer = Buffer.alloc(0);
-  #startOffset = 0;
-
-  constructor(file: DiskFile, pacer: Pacer) {
-    this.#file = file;
-    this.#pacer = pacer;
-  }
-
-  /** Offset after the first line. */
-  async lineEnd(): Promise<number> {
-    await this.#load(0, WINDOW_BYTES);
-    return this.#bytes.indexOf(LINE_FEED) + 1;
-  }
-
-  /** The record at `offset`, with `end` relative to it; 'incomplete' at the end of the file. */
-  async record(offset: number): Promise<ReturnType<typeof decodeRecord>> {
-    if (this.#pacer.due) await this.#pacer.rest();
-    for (let wanted = WINDOW_BYTES; ; wanted *= 2) {
-      const at = offset - this.#startOffset;
-      const found = decodeRecord(this.#bytes, at);
-      if (found !== 'incomplete') {
-        return 'record' in found ? { record: found.record, end: found.end - at } : found;
-      }
-      if (this.#startOffset + this.#bytes.length >= this.#file.size) return 'incomplete';
-      await this.#load(offset, Math.max(wanted, 2 * (this.#bytes.length - at)));
-    }
-  }
-
-  async #load(offset: number, length: number): Promise<void> {
-    const left = this.#file.size - offset;
-    this.#bytes = await readBytes(this.#file, offset, Math.min(length, left));
-    this.#startOffset = offset;
-    this.#pacer.begin();
   }
 }
 

@@ -7,6 +7,7 @@
 // if they cannot be read, they are damaged, not foreign.
 // Invariants: at most one base; the seqs of incr files ascend.
 
+import { splitQuoted } from '../../base/quoted-words.js';
 import { DamageError } from './storage-errors.js';
 
 export const AOF_DIRECTORY = 'appendonlydir';
@@ -127,7 +128,7 @@ interface ParsedLine {
 function parseLine(line: string, path: string, at: number): ParsedLine {
   // Damage to a line break joins two lines, which would hide a file.
   if (/[^\t\r -\xff]/.test(line)) throw damageError(path, at, 'it contains a control character');
-  const words = splitWords(line.trim());
+  const words = splitQuoted(line);
   if (words === null || words.length < 6 || words.length % 2 !== 0 || line.length >= LINE_MAX) {
     throw damageError(path, at, 'expected: file NAME seq NUMBER type b|h|i');
   }
@@ -154,32 +155,6 @@ function parseLine(line: string, path: string, at: number): ParsedLine {
   }
   const file = { name, seq: Number(seq) };
   return { file, type, first: index('first'), last: index('last'), by };
-}
-
-/**
- * Splits a line of a manifest or of redis.conf at spaces. A word may be in double quotes with
- * backslash escapes. Null when a quote is not closed.
- */
-export function splitWords(line: string): string[] | null {
-  const words: string[] = [];
-  const pattern = /\s*(?:"((?:[^"\\]|\\.)*)"(?=\s|$)|([^\s"]+))/gy;
-  let at = 0;
-  while (at < line.length) {
-    pattern.lastIndex = at;
-    const match = pattern.exec(line);
-    if (match === null) return null;
-    words.push(match[1] !== undefined ? unquote(match[1]) : match[2]!);
-    at = pattern.lastIndex;
-  }
-  return words;
-}
-
-function unquote(text: string): string {
-  return text.replace(
-    /\\(?:x([0-9a-fA-F]{2})|(.))/g,
-    (_, hex: string | undefined, other: string) =>
-      hex !== undefined ? String.fromCharCode(Number.parseInt(hex, 16)) : other,
-  );
 }
 
 function damageError(path: string, line: number, what: string): DamageError {

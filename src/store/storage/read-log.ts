@@ -3,6 +3,7 @@
 // memory (log-tail.ts); earlier records are streamed from disk during replay.
 
 import { OperationalError } from '../../base/errors.js';
+import type { LoggedRecord } from '../../base/log-entry.js';
 import { type Disk, type FilesToRead, readBytes, readStart } from '../../platform/disk.js';
 import {
   DATA_FORMAT,
@@ -17,7 +18,7 @@ import type { Manifest } from './manifest.js';
 import { readAux } from './rdb/aux-fields.js';
 import { decodeRecord } from './record.js';
 import { type LogView, openLogView } from './ring/log-view.js';
-import { HEADER_MAX, inCurrentFormat, LogAssembler, type RecoveredRecord } from './segment.js';
+import { HEADER_MAX, inCurrentFormat, LogAssembler } from './segment.js';
 import {
   readWindow,
   SEGMENT_WINDOW_BYTES,
@@ -36,15 +37,15 @@ export interface TornWrite {
 }
 
 export type RecordBatches =
-  | AsyncIterable<readonly RecoveredRecord[]>
-  | Iterable<readonly RecoveredRecord[]>;
+  | AsyncIterable<readonly LoggedRecord[]>
+  | Iterable<readonly LoggedRecord[]>;
 
 /** The records after the snapshot, without gaps. */
 export interface StreamedLog {
   /** Streams the records that precede `records` from disk. They are all committed. */
   readonly readPrefix: () => RecordBatches;
   /** The tail of the log. Empty only if there is no record after the snapshot. */
-  readonly records: readonly RecoveredRecord[];
+  readonly records: readonly LoggedRecord[];
 }
 
 export interface LogContents extends StreamedLog {
@@ -105,7 +106,7 @@ export async function readLog(
 }
 
 /** Streams all records after the snapshot. */
-export async function* allRecords(log: StreamedLog): AsyncGenerator<readonly RecoveredRecord[]> {
+export async function* allRecords(log: StreamedLog): AsyncGenerator<readonly LoggedRecord[]> {
   yield* log.readPrefix();
   yield log.records;
 }
@@ -114,7 +115,7 @@ async function* readExtents(
   view: FilesToRead,
   extents: readonly LogExtent[],
   windowBytes: number,
-): AsyncGenerator<readonly RecoveredRecord[]> {
+): AsyncGenerator<readonly LoggedRecord[]> {
   for (const extent of extents) {
     const { path, offset, first, last } = extent;
     let next = first;
@@ -157,7 +158,7 @@ async function readSnapshotHeader(
 }
 
 /** Decodes one segment up to any torn write. Throws E_FORMAT_VERSION or LogCorruptError. */
-export function recordsIn(path: string, bytes: Buffer): readonly RecoveredRecord[] {
+export function recordsIn(path: string, bytes: Buffer): readonly LoggedRecord[] {
   return new SegmentDecoder(path, bytes).decode(wholeSegment(bytes));
 }
 
@@ -167,7 +168,7 @@ export async function* readSegment(
   path: string,
   extent?: LogExtent,
   windowBytes = SEGMENT_WINDOW_BYTES,
-): AsyncGenerator<readonly RecoveredRecord[]> {
+): AsyncGenerator<readonly LoggedRecord[]> {
   const file = await view.open(path, { create: false, readOnly: true });
   try {
     const decoder = new SegmentDecoder(path, await readBytes(file, 0, HEADER_MAX), extent);
@@ -200,8 +201,8 @@ class SegmentDecoder {
     if (!isReadable(this.#format)) throw unknownFormat(path, this.#format);
   }
 
-  decode({ bytes, offset, endsFile }: SegmentWindow): RecoveredRecord[] {
-    const records: RecoveredRecord[] = [];
+  decode({ bytes, offset, endsFile }: SegmentWindow): LoggedRecord[] {
+    const records: LoggedRecord[] = [];
     let at = this.offset - offset;
     // An unfinished write can leave zeros where the file was extended.
     while (at < bytes.length && bytes[at] !== 0 && this.#nextIndex <= this.#lastIndex) {

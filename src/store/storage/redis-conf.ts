@@ -2,9 +2,9 @@
 
 import { dirname, resolve } from 'node:path';
 import { globMatches } from '../../base/glob.js';
+import { splitQuoted } from '../../base/quoted-words.js';
 import { asciiText, linesOf } from '../../base/text-encoding.js';
 import type { Disk } from '../../platform/disk.js';
-import { splitWords } from './manifest.js';
 
 /** The redis.conf directives that locate data files. */
 export interface FileDirectives {
@@ -28,9 +28,9 @@ export async function readRedisConf(
   const found: Record<string, string> = {};
   read.add(path);
   for (const line of linesOf(asciiText(await disk.readFile(path)))) {
-    const [word = '', value = ''] = splitWords(line.trim()) ?? [];
+    const [word = '', value = ''] = splitQuoted(line.trim()) ?? [];
     const name = word.toLowerCase();
-    if (FILE_DIRECTIVES.test(name)) found[name] = value.replace(/^'(.*)'$/, '$1');
+    if (FILE_DIRECTIVES.test(name)) found[name] = value;
     if (name !== 'include') continue;
     for (const file of await expandInclude(disk, resolve(dirname(path), value))) {
       if (!read.has(file)) Object.assign(found, await readRedisConf(disk, file, read));

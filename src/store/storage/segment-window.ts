@@ -2,6 +2,7 @@
 
 import { type FileToRead, readBytes } from '../../platform/disk.js';
 
+/** Reads are large because each costs an event loop turn, which is slow under load. */
 export const SEGMENT_WINDOW_BYTES = 4 * 2 ** 20;
 
 export interface SegmentWindow {

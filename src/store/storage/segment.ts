@@ -5,7 +5,7 @@
 // then nothing or zeros (isTorn). Everything else is damage, including a complete last record with
 // a wrong checksum, because it may have been acknowledged.
 
-import type { LogRecord } from '../../base/log-entry.js';
+import type { LoggedRecord, LogRecord } from '../../base/log-entry.js';
 import { crc32 } from '../../platform/checksum.js';
 import type { FileToRead } from '../../platform/disk.js';
 import { DATA_FORMAT, formatOfSegment, isReadable, unknownFormat } from './data-format.js';
@@ -22,12 +22,6 @@ const HEADER_PATTERN =
 export const HEADER_MAX = 300;
 /** A disk writes a sector completely or not at all. */
 const SECTOR_BYTES = 512;
-
-export interface RecoveredRecord {
-  readonly record: LogRecord;
-  /** The complete record as encoded; record.payload is a view into it. */
-  readonly bytes: Buffer;
-}
 
 export interface SegmentScan {
   /** Length of the valid part. The file is longer when it ends with a torn write. */
@@ -78,7 +72,7 @@ export class LogAssembler {
   }
 
   /** The end of the log, without gaps. */
-  get records(): readonly RecoveredRecord[] {
+  get records(): readonly LoggedRecord[] {
     return this.#tail.records;
   }
 
@@ -128,7 +122,8 @@ export class LogAssembler {
         // A later window completes the record, or shows whether zeros reach the end of the file.
         if (!endsFile && (decoded === 'incomplete' || bytes.at(-1) === 0)) return;
         if (endsFile && isLast && isTorn(window, at, format)) return;
-        throw this.#decodeError(path, found.end, decoded);
+        const what = decoded === 'incomplete' ? 'the record is incomplete' : decoded.corrupt;
+        throw new LogCorruptError(path, found.end, this.next, what);
       }
       const { record, end } = decoded;
       this.#addRecord(path, found.end, inCurrentFormat(record, bytes.subarray(at, end), format));
@@ -141,7 +136,7 @@ export class LogAssembler {
     }
   }
 
-  #addRecord(file: string, offset: number, item: RecoveredRecord): void {
+  #addRecord(file: string, offset: number, item: LoggedRecord): void {
     const { index, term } = item.record;
     const first = this.#lastIndex === 0;
     if (index > (first ? this.#base : this.#lastIndex) + 1) {
@@ -153,13 +148,6 @@ export class LogAssembler {
     }
     this.#tail.add(item, file, offset);
     this.#lastIndex = index;
-  }
-
-  #decodeError(file: string, offset: number, found: ReturnType<typeof decodeRecord>): Error {
-    if (found === 'incomplete' || 'record' in found) {
-      return new LogCorruptError(file, offset, this.next, 'the record is incomplete');
-    }
-    return new LogCorruptError(file, offset, this.next, found.corrupt);
   }
 
   #checkHeader(file: string, bytes: Buffer, seq: number, format: number): number {
@@ -178,7 +166,7 @@ export class LogAssembler {
   }
 }
 
-export function inCurrentFormat(record: LogRecord, bytes: Buffer, format: number): RecoveredRecord {
+export function inCurrentFormat(record: LogRecord, bytes: Buffer, format: number): LoggedRecord {
   return format === DATA_FORMAT ? { record, bytes } : recordToFormat4(record);
 }
 

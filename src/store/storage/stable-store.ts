@@ -32,36 +32,6 @@ import {
 } from './stable-state.js';
 import { foreignOwner } from './storage-errors.js';
 
-export interface StableStore {
-  load(): Promise<StableState>;
-  saveHardState(term: number, vote: string): Promise<void>;
-  /** Rejects with E_FOREIGN_DATA if the identity differs. An empty cluster id may be set once. */
-  saveIdentity(identity: NodeIdentity): Promise<void>;
-  saveMembership(text: string): Promise<void>;
-  /**
-   * Counts a start and returns its number, which no earlier start used, even if the directory was
-   * lost since: the seconds since 2020, or the last number plus one. Below 2^32.
-   */
-  bumpIncarnation(): Promise<number>;
-  /** A committed membership includes this node's UUID, so it may vote from now on. */
-  saveAdmitted(): Promise<void>;
-  /** Has no effect if the data with this UUID has been set aside in the meantime. */
-  saveFence(uuid: string, change: FenceState): Promise<void>;
-  /** Sets or clears the mark. Like saveFence, it applies only to the data with this UUID. */
-  saveShutdown(uuid: string, mark: ShutdownMark | undefined): Promise<void>;
-  /** Like saveFence, it applies only to the data with this UUID. */
-  saveClockLag(uuid: string, lag: ClockLag): Promise<void>;
-  /** While this is set, versions that do not know the commit ring refuse to start. */
-  saveRingUse(usesRing: boolean): Promise<void>;
-  /** Saves a new UUID that may not vote until it is admitted. Keeps the term and vote. */
-  beginRejoin(nodeId: string, uuid: string, loggedClusterId?: string): Promise<void>;
-  /** Resets all but the node id and incarnation, with a new UUID. The caller discards the log. */
-  forget(uuid: string): Promise<void>;
-  /** Changes the node id and clears the cluster membership. */
-  rename(nodeId: string): Promise<void>;
-  close(): Promise<void>;
-}
-
 export interface StableOptions {
   /** raft.data_dir; created when absent. */
   readonly directory: string;
@@ -112,7 +82,7 @@ export async function openStableStore(options: StableOptions): Promise<StableSto
       logRepair(options, `LevelDB in ${directory}`, copy, scan, chosen);
       await putInLevelDb(directory, level, line);
     }
-    return new SealedStore(options, seal, level, lock, chosen);
+    return new StableStore(options, seal, level, lock, chosen);
   } catch (error) {
     await level?.close();
     await seal.close();
@@ -232,7 +202,7 @@ function logRepair(
   });
 }
 
-class SealedStore implements StableStore {
+export class StableStore {
   readonly #options: StableOptions;
   readonly #sealFile: SealFile;
   readonly #diskSpace: DiskFullRetrier;
@@ -244,6 +214,7 @@ class SealedStore implements StableStore {
   /** The last save; each one waits for the one before. */
   #lastSave: Promise<void> = Promise.resolve();
 
+  /** Use openStableStore. */
   constructor(
     options: StableOptions,
     seal: SealFile,
@@ -268,6 +239,7 @@ class SealedStore implements StableStore {
     return this.#save(() => ({ hardState: { term, vote } }));
   }
 
+  /** Rejects with E_FOREIGN_DATA if the identity differs. An empty cluster id may be set once. */
   saveIdentity({ clusterId, nodeId, uuid }: NodeIdentity): Promise<void> {
     const identity = { clusterId, nodeId, uuid };
     return this.#save(({ identity: found }) => {
@@ -282,32 +254,42 @@ class SealedStore implements StableStore {
     return this.#save(() => ({ membership }));
   }
 
+  /**
+   * Counts a start and returns its number, which no earlier start used, even if the directory was
+   * lost since: the seconds since 2020, or the last number plus one. Below 2^32.
+   */
   async bumpIncarnation(): Promise<number> {
     const seconds = Math.floor((this.#options.clock.now() - INCARNATION_EPOCH_MS) / 1000);
     await this.#save(({ incarnation }) => ({ incarnation: Math.max(incarnation + 1, seconds) }));
     return this.#savedState.state.incarnation;
   }
 
+  /** A committed membership includes this node's UUID, so it may vote from now on. */
   saveAdmitted(): Promise<void> {
     return this.#save(() => ({ admitted: true, rejoining: false }));
   }
 
+  /** Has no effect if the data with this UUID has been set aside in the meantime. */
   saveFence(uuid: string, change: FenceState): Promise<void> {
     return this.#save(({ identity }) => (identity?.uuid === uuid ? change : {}));
   }
 
+  /** Sets or clears the mark. Like saveFence, it applies only to the data with this UUID. */
   saveShutdown(uuid: string, shutdown: ShutdownMark | undefined): Promise<void> {
     return this.#save(({ identity }) => (identity?.uuid === uuid ? { shutdown } : {}));
   }
 
+  /** Like saveFence, it applies only to the data with this UUID. */
   saveClockLag(uuid: string, clockLag: ClockLag): Promise<void> {
     return this.#save(({ identity }) => (identity?.uuid === uuid ? { clockLag } : {}));
   }
 
+  /** While this is set, versions that do not know the commit ring refuse to start. */
   saveRingUse(usesRing: boolean): Promise<void> {
     return this.#save(() => ({ usesRing }));
   }
 
+  /** Saves a new UUID that may not vote until it is admitted. Keeps the term and vote. */
   beginRejoin(nodeId: string, uuid: string, loggedClusterId?: string): Promise<void> {
     return this.#save(({ identity }) => {
       const clusterId = identity?.clusterId ?? loggedClusterId ?? '';
@@ -316,6 +298,7 @@ class SealedStore implements StableStore {
     });
   }
 
+  /** Resets all but the node id and incarnation, with a new UUID. The caller discards the log. */
   forget(uuid: string): Promise<void> {
     return this.#save(({ identity, incarnation }) => {
       const nodeId = identity?.nodeId ?? '';
@@ -329,6 +312,7 @@ class SealedStore implements StableStore {
     });
   }
 
+  /** Changes the node id and clears the cluster membership. */
   rename(nodeId: string): Promise<void> {
     return this.#save(({ identity }) => {
       const uuid = identity?.uuid ?? '';

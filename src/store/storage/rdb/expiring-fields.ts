@@ -44,7 +44,7 @@ export function* readExpiringFields(
 ): ResumableRead<HashValue | null> {
   const fields = new HashBuilder(origin);
   const { first, count } = yield* once(input, () => ({
-    first: readTimeMs(input),
+    first: input.int64(),
     count: input.count(3),
   }));
   yield* repeat(input, count, () => {
@@ -82,7 +82,7 @@ function writeValkeyFields(out: RdbOutput, hash: HashValue): Steps {
 
 /** Redis format: the earliest expiry, then a listpack of fields, values and expiries. */
 export function readExpiringListpack(input: RdbInput, origin: ValueOrigin): HashValue | null {
-  readTimeMs(input);
+  input.int64();
   const items = decodeBlob(input, readListpack);
   if (items.length % 3 !== 0) throw input.fail('a field has no value or no time');
   const fields = new HashBuilder(origin);
@@ -99,10 +99,6 @@ export function* readValkeyFields(
 ): ResumableRead<HashValue | null> {
   const fields = new HashBuilder(origin);
   const count = yield* once(input, () => input.count(10));
-  yield* repeat(input, count, () => fields.add(input.string(), input.string(), readTimeMs(input)));
+  yield* repeat(input, count, () => fields.add(input.string(), input.string(), input.int64()));
   return fields.finish();
-}
-
-function readTimeMs(input: RdbInput): number {
-  return Number(input.bytes(8).readBigInt64LE(0));
 }

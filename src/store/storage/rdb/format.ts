@@ -121,16 +121,16 @@ export const LAYOUT = 'helios-layout';
  */
 export const DIGEST = 'helios-digest';
 
+export function crc32Text(crc: number): string {
+  return crc.toString(16).padStart(8, '0');
+}
+
 /** The first AUX field. It announces a CRC-32 in DIGEST, ten times faster than the CRC-64. */
 export const CHECKSUM = 'helios-checksum';
 
 export class RdbError extends OperationalError {
-  /** Byte offset in the file. */
-  readonly offset: number;
-
-  /** Code E_RDB. `what` describes the error. */
+  /** Code E_RDB. `offset` is the position in the file, and `what` describes the error. */
   constructor(offset: number, what: string) {
     super('E_RDB', `the RDB data is invalid at offset ${offset}: ${what}`);
-    this.offset = offset;
   }
 }

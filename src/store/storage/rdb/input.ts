@@ -5,7 +5,7 @@
 
 import { type ByteSpan, STRING_BYTES_MAX } from '../../../base/latin1.js';
 import { toNumberIfSafe } from '../../../base/numbers.js';
-import { Crc32 } from './crc32.js';
+import { crc32 } from '../../../platform/checksum.js';
 import { Crc64 } from './crc64.js';
 import { RdbError } from './format.js';
 import { expandLzf, PackedError } from './packed.js';
@@ -63,7 +63,7 @@ export class RdbInput {
   #markOffset = 0;
   #windowOffset = 0;
   readonly #sourceBytes: number;
-  readonly #crc32 = new Crc32();
+  #crc32 = 0;
   /** Null if omitted, because it is several times slower than the CRC-32. */
   #crc64: Crc64 | null = new Crc64();
 
@@ -128,15 +128,15 @@ export class RdbInput {
   }
 
   /** The checksums of everything before the cursor. */
-  checksums(): { readonly crc32: string; readonly crc64: Buffer | null } {
+  checksums(): { readonly crc32: number; readonly crc64: Buffer | null } {
     this.#checksumConsumed();
     this.#window = this.#window.subarray(this.#cursor);
     this.#cursor = 0;
-    return { crc32: this.#crc32.digest().toString('hex'), crc64: this.#crc64?.digest() ?? null };
+    return { crc32: this.#crc32, crc64: this.#crc64?.digest() ?? null };
   }
 
   #checksumConsumed(): void {
-    this.#crc32.update(this.#window, 0, this.#cursor);
+    this.#crc32 = crc32(this.#window.subarray(0, this.#cursor), this.#crc32);
     this.#crc64?.update(this.#window, 0, this.#cursor);
     this.#windowOffset += this.#cursor;
   }
@@ -161,6 +161,11 @@ export class RdbInput {
     this.#requireBytes(8);
     this.#cursor += 8;
     return this.#window.readDoubleLE(this.#cursor - 8);
+  }
+
+  /** A signed little-endian integer, such as a time. Beyond 2^53 it is rounded. */
+  int64(): number {
+    return Number(this.bytes(8).readBigInt64LE(0));
   }
 
   /** A view of the next bytes. */

@@ -2,9 +2,9 @@
 // end. The keys are loaded into an empty keyspace, or only verified. Invalid data rejects with
 // RdbError (E_RDB with the offset); the keyspace is then incomplete and must be discarded.
 
-import type { ByteSpan } from '../../../base/latin1.js';
 import type { FilesToRead } from '../../../platform/disk.js';
 import type { Pacer } from '../../../platform/pacer.js';
+import { newSpan } from '../../keyspace/cell.js';
 import { Digest } from '../../keyspace/digest.js';
 import type { ByteKind } from '../../keyspace/key-table.js';
 import { DATABASE_COUNT, type Keyspace } from '../../keyspace/keyspace.js';
@@ -16,6 +16,7 @@ import {
   type AuxFields,
   type AuxValue,
   CHECKSUM,
+  crc32Text,
   DIGEST,
   ENCODING_HINT,
   FUNCTIONS,
@@ -100,7 +101,6 @@ async function readRdb(
   }
 }
 
-const NO_BYTES = Buffer.alloc(0);
 /** The smallest encoded key: a type byte, two lengths, and one byte each of key and value. */
 const KEY_BYTES_MIN = 5;
 const CRC64_BYTES = 8;
@@ -127,8 +127,8 @@ class RdbLoader {
   /** Values of the opcodes before the current key. */
   #expireAt = 0;
   #hint = '';
-  readonly #keySpan: ByteSpan = { bytes: NO_BYTES, start: 0, end: 0 };
-  readonly #valueSpan: ByteSpan = { bytes: NO_BYTES, start: 0, end: 0 };
+  readonly #keySpan = newSpan();
+  readonly #valueSpan = newSpan();
   #pendingRead: ResumableRead<Value | null> | null = null;
   #listReader: JsonListReader | null = null;
 
@@ -227,7 +227,7 @@ class RdbLoader {
     // Read the whole field first, because checksums() discards input and prevents a retry.
     const stored = input.string().split(' ')[2];
     input.seek(at);
-    if (!this.aux.has(CHECKSUM) || stored === input.checksums().crc32) return;
+    if (!this.aux.has(CHECKSUM) || stored === crc32Text(input.checksums().crc32)) return;
     throw input.fail('the CRC-32 does not match');
   }
 
@@ -397,14 +397,11 @@ class RdbLoader {
   }
 }
 
-const OPCODE_HANDLERS: ReadonlyMap<number, (loader: RdbLoader, input: RdbInput) => void> = new Map<
-  number,
-  (loader: RdbLoader, input: RdbInput) => void
->([
+const OPCODE_HANDLERS = new Map<number, (loader: RdbLoader, input: RdbInput) => void>([
   [OPCODE.aux, (loader) => loader.readAux()],
   [OPCODE.selectDb, (loader) => loader.selectDb()],
   [OPCODE.resizeDb, (loader) => loader.readSizes()],
-  [OPCODE.expireMs, (loader, input) => loader.setExpiry(readInt64(input))],
+  [OPCODE.expireMs, (loader, input) => loader.setExpiry(input.int64())],
   [OPCODE.expireSeconds, (loader, input) => loader.setExpiry(readSeconds(input) * 1000)],
   [OPCODE.freq, (_, input) => void input.byte()],
   [OPCODE.idle, (_, input) => void input.length()],
@@ -428,10 +425,6 @@ function areDistinct(slots: Uint32Array, slotCount: number): boolean {
 /** A handler for an unsupported opcode whose data cannot be skipped. */
 function unsupportedOpcode(what: string): (loader: RdbLoader) => void {
   return (loader) => loader.refuse(what, false);
-}
-
-function readInt64(input: RdbInput): number {
-  return Number(input.bytes(8).readBigInt64LE(0));
 }
 
 function readSeconds(input: RdbInput): number {

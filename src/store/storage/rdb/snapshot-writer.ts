@@ -12,6 +12,8 @@
 import { assert } from '../../../base/assert.js';
 import type { ByteSpan } from '../../../base/latin1.js';
 import type { Steps } from '../../../base/steps.js';
+import { crc32 } from '../../../platform/checksum.js';
+import { newSpan } from '../../keyspace/cell.js';
 import type { ChangeObserver } from '../../keyspace/database.js';
 import { Digest } from '../../keyspace/digest.js';
 import { ExternalString } from '../../keyspace/external-string.js';
@@ -20,12 +22,12 @@ import type { Keyspace } from '../../keyspace/keyspace.js';
 import { KIND } from '../../keyspace/record-pages.js';
 import { SnapshotView } from '../../keyspace/snapshot-view.js';
 import { isLarge } from '../../keyspace/value.js';
-import { Crc32 } from './crc32.js';
 import { Crc64 } from './crc64.js';
 import {
   type AuxFields,
   type AuxValue,
   CHECKSUM,
+  crc32Text,
   DIGEST,
   FUNCTIONS,
   LAYOUT,
@@ -72,11 +74,9 @@ const KEYS_PER_YIELD = 16;
 const PREFETCH_SLOTS = 4096;
 const PREFETCH_BYTES = 2 ** 20;
 
-function emptySpan(): ByteSpan {
-  return { bytes: EMPTY, start: 0, end: 0 };
-}
-
 export class SnapshotWriter implements ChangeObserver {
+  /** Digest of the keys serialised so far. */
+  readonly digest = new Digest();
   /** Digest of the slots of the keys, and of the free slots. The file does not store it. */
   readonly layoutDigest = new Digest();
   /** Digest of the AUX fields that are lists. */
@@ -89,9 +89,8 @@ export class SnapshotWriter implements ChangeObserver {
   /** Serialises values that change before their slot is reached. */
   readonly #aside: RdbOutput;
   readonly #crc64 = new Crc64();
-  readonly #crc32 = new Crc32();
-  readonly #digest = new Digest();
-  readonly #scratchRecord: StoredKey = { kind: KIND.text, key: emptySpan(), value: emptySpan() };
+  #crc32 = 0;
+  readonly #scratchRecord: StoredKey = { kind: KIND.text, key: newSpan(), value: newSpan() };
   /** The suspended generator that writes the header or a large value. */
   #pendingWrite: Steps | null = null;
   #readyChunks: Buffer[] = [];
@@ -147,11 +146,6 @@ export class SnapshotWriter implements ChangeObserver {
       );
     this.#pendingWrite = this.#writeHeader(new Map([[CHECKSUM, 'crc32'], ...aux]));
     keyspace.observer = this;
-  }
-
-  /** Digest of the keys serialised so far. */
-  get digest(): Digest {
-    return this.#digest;
   }
 
   /** Bytes produced so far. */
@@ -333,7 +327,7 @@ export class SnapshotWriter implements ChangeObserver {
   #writeExternal(db: number, { key, expireAt }: FrozenKey, bytes: Buffer): void {
     const text = { bytes, start: 0, end: bytes.length };
     writeText(this.#out, key, text, expireAt);
-    this.#digest.addString(db, key, text, expireAt);
+    this.digest.addString(db, key, text, expireAt);
   }
 
   /** The value of a used slot if it is large or external, or null. */
@@ -357,7 +351,7 @@ export class SnapshotWriter implements ChangeObserver {
     const { value } = view;
     writeKey(this.#out, key, value, expireAt);
     yield* writeLarge(this.#out, value);
-    yield* this.#digest.addLarge(db, key, value, expireAt);
+    yield* this.digest.addLarge(db, key, value, expireAt);
     view.release();
     this.#currentView = null;
   }
@@ -376,12 +370,12 @@ export class SnapshotWriter implements ChangeObserver {
     this.layoutDigest.addSlot(db, slot, stored.key);
     if (stored.kind === KIND.text || stored.kind === KIND.number) {
       writeText(out, stored.key, stored.value, expireAt);
-      this.#digest.addString(db, stored.key, stored.value, expireAt);
+      this.digest.addString(db, stored.key, stored.value, expireAt);
     } else {
       const value = table.valueAt(current)!;
       writeKey(out, stored.key, value, expireAt);
       writeValue(out, value);
-      this.#digest.add(db, stored.key, value, expireAt);
+      this.digest.add(db, stored.key, value, expireAt);
     }
   }
 
@@ -391,8 +385,7 @@ export class SnapshotWriter implements ChangeObserver {
     this.#out.byte(OPCODE.aux);
     this.#out.string(DIGEST);
     this.#checksumOutput();
-    const crc32 = this.#crc32.digest().toString('hex');
-    this.#out.string(`${this.#digest} ${this.#digest.keys} ${crc32}`);
+    this.#out.string(`${this.digest} ${this.digest.keys} ${crc32Text(this.#crc32)}`);
     this.#out.byte(OPCODE.eof);
     this.#checksumOutput();
     this.#readyChunks.push(this.#crc64.digest());
@@ -401,7 +394,7 @@ export class SnapshotWriter implements ChangeObserver {
   #checksumOutput(): void {
     for (const chunk of this.#out.drain()) {
       this.#crc64.update(chunk);
-      this.#crc32.update(chunk);
+      this.#crc32 = crc32(chunk, this.#crc32);
       this.#readyChunks.push(chunk);
     }
   }

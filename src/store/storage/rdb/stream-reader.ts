@@ -233,6 +233,5 @@ function readEntriesRead(input: RdbInput): number | null {
 
 /** Reads a Unix time in ms, clamped to at least `first`. */
 function readTime(input: RdbInput, first = 0): number {
-  const time = Number(input.bytes(8).readBigInt64LE(0));
-  return Math.max(first, Math.min(time, Number.MAX_SAFE_INTEGER));
+  return Math.max(first, Math.min(input.int64(), Number.MAX_SAFE_INTEGER));
 }

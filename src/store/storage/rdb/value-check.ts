@@ -1,15 +1,15 @@
 // Digests a large value without building it, so that verifying a snapshot needs little memory.
 
 import type { ByteSpan } from '../../../base/latin1.js';
+import { newSpan } from '../../keyspace/cell.js';
 import type { Digest } from '../../keyspace/digest.js';
 import { checkListpack, Listpack } from '../../keyspace/listpack.js';
 import { LIST_CONTAINER, TYPE } from './format.js';
 import { type RdbInput, type ResumableRead, repeat } from './input.js';
 import { readValidBlob } from './packed-input.js';
 
-const NO_BYTES = Buffer.alloc(0);
-const elementSpan: ByteSpan = { bytes: NO_BYTES, start: 0, end: 0 };
-const valueSpan: ByteSpan = { bytes: NO_BYTES, start: 0, end: 0 };
+const elementSpan = newSpan();
+const valueSpan = newSpan();
 
 /** The metadata that precedes a value in a Helios snapshot. */
 export interface KeyHead {
