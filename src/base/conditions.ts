@@ -266,7 +266,7 @@ export function standingOf(conditions: ConditionSet): Standing {
   };
 }
 
-/** A row of a member list. Lists from before version 0.7.0 have no conditions. */
+/** A row of a member list. */
 interface ListedHealth {
   readonly connected: boolean;
   readonly unresponsive?: boolean | undefined;

@@ -39,15 +39,6 @@ export class Heap<T> {
     return top;
   }
 
-  clear(): void {
-    this.#items.length = 0;
-  }
-
-  /** All elements, unsorted. */
-  values(): IterableIterator<T> {
-    return this.#items.values();
-  }
-
   #sinkFromRoot(item: T): void {
     const items = this.#items;
     const half = items.length >> 1;

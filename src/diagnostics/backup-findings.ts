@@ -29,11 +29,9 @@ function checkLastBackup({ id: member, info }: MemberView, isUnprotected: boolea
       'log and backup_to. Meanwhile, run: helios-cli backup --to PLACE';
     return [{ level: 'problem', member, what: `backups cannot be restored: ${problem}`, advice }];
   }
-  const cause = info.get('backup_last_error');
-  const what = cause ? `its last backup failed: ${cause}` : 'its last backup failed';
-  const advice = cause
-    ? 'Fix the cause. If that changes backup_to or an environment variable, restart the node.'
-    : "The node's log shows the cause.";
+  const what = `its last backup failed: ${info.get('backup_last_error')}`;
+  const advice =
+    'Fix the cause. If that changes backup_to or an environment variable, restart the node.';
   return [{ level: isUnprotected ? 'problem' : 'warning', member, what, advice }];
 }
 

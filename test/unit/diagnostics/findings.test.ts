@@ -147,7 +147,10 @@ describe('findingsIn', () => {
       'warning : 400 scripts from before 0.5.0 take 200 MB and are never evicted',
     ],
     [{ loaded_scripts_limit_perc: 95 }, 'warning : SCRIPT LOAD has used 95% of its limit'],
-    [{ backup_last_status: 'err' }, 'warning b: its last backup failed'],
+    [
+      { backup_last_status: 'err', backup_last_error: 'no key' },
+      'warning b: its last backup failed: no key',
+    ],
     [
       { backup_last_status: 'err', backup_last_error: 'no key', backup_age_seconds: -1 },
       'problem b: its last backup failed: no key',
