@@ -1,7 +1,7 @@
 // The options that select messages, in the queue and in the history.
 
+import type { InvalidValue } from '../../config/problem.js';
 import { NO_LOGIN, parseLoginScope } from '../../mail/address/login-scope.js';
-import { parseAddressFilter } from '../../mail/history/message-filter.js';
 import type { SubcommandOption } from './subcommand.js';
 import { checkedBy } from './values.js';
 
@@ -11,10 +11,13 @@ export const LOGIN_FILTER: SubcommandOption = {
   read: checkedBy(parseLoginScope),
 };
 
-const readAddress = checkedBy(parseAddressFilter);
-
-export const MESSAGE_FILTER_OPTIONS: readonly SubcommandOption[] = [
-  { flags: '--from <address>', help: 'filter by sender address or domain', read: readAddress },
-  { flags: '--to <address>', help: 'filter by recipient address or domain', read: readAddress },
-  LOGIN_FILTER,
-];
+export function messageFilterOptions(
+  parseAddress: (text: string) => string | InvalidValue,
+): SubcommandOption[] {
+  const read = checkedBy(parseAddress);
+  return [
+    { flags: '--from <address>', help: 'filter by sender address or domain', read },
+    { flags: '--to <address>', help: 'filter by recipient address or domain', read },
+    LOGIN_FILTER,
+  ];
+}

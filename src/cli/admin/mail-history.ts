@@ -11,6 +11,7 @@ import type {
   RecipientHistory,
   RecipientOutcome,
 } from '../../mail/history/history-types.js';
+import { parseAddressFilter } from '../../mail/history/message-filter.js';
 import {
   EXPECTED_TIME,
   type HistoryQuery,
@@ -22,7 +23,7 @@ import { QueueControl } from '../../mail/queue/queue-control.js';
 import { systemClock } from '../../platform/clock.js';
 import { pause } from '../../platform/deadline.js';
 import { CliError } from './errors.js';
-import { MESSAGE_FILTER_OPTIONS } from './mail-filter.js';
+import { messageFilterOptions } from './mail-filter.js';
 import { mailKeyPrefix, NAMESPACE } from './mail-nodes.js';
 import type { CliSession } from './session.js';
 import type { Subcommand } from './subcommand.js';
@@ -44,7 +45,7 @@ export const HISTORY_SUBCOMMAND: Subcommand = {
   name: 'queue history',
   help: 'search what happened to messages, the newest first',
   options: [
-    ...MESSAGE_FILTER_OPTIONS,
+    ...messageFilterOptions(parseAddressFilter),
     { flags: '--domain <domain>', help: 'filter by sender or recipient domain' },
     { flags: '--message-id <id>', help: 'filter by Message-ID' },
     { flags: '--id <id>', help: 'filter by queue ID' },

@@ -3,6 +3,7 @@
 import { actionText } from '../../base/audit-text.js';
 import { bytesText, countText, formatDuration, pluralize } from '../../base/quantities.js';
 import { nullIfDenied } from '../../client/jobs/store.js';
+import { parseQueueAddressFilter } from '../../mail/history/message-filter.js';
 import { describeReach } from '../../mail/history/reader.js';
 import type { MailDetails, MailEntry, MailList } from '../../mail/queue/mail-entry.js';
 import {
@@ -20,7 +21,7 @@ import { systemClock } from '../../platform/clock.js';
 import { CliError } from './errors.js';
 import { BUDGET_SUBCOMMAND } from './mail-budget.js';
 import { overviewLines, restrictionLines } from './mail-destinations.js';
-import { LOGIN_FILTER, MESSAGE_FILTER_OPTIONS } from './mail-filter.js';
+import { LOGIN_FILTER, messageFilterOptions } from './mail-filter.js';
 import { envelopeLines, HISTORY_SUBCOMMAND, summaryLines, timelineLines } from './mail-history.js';
 import { mailKeyPrefix, NAMESPACE } from './mail-nodes.js';
 import type { CliSession } from './session.js';
@@ -34,7 +35,7 @@ const FILTER_OPTIONS: readonly SubcommandOption[] = [
     help: `one or more of ${MAIL_STATES.join(', ')} (default: all but failed)`,
     read: wordListParser(MAIL_STATES),
   },
-  ...MESSAGE_FILTER_OPTIONS,
+  ...messageFilterOptions(parseQueueAddressFilter),
   { flags: '--unreported', help: 'only kept mail whose bounce was undeliverable' },
   { flags: '--resendable', help: 'only unreported mail that a resend may deliver' },
   { flags: '--older <age>', help: 'minimum age, such as 30m or 2d', read: parseDurationMs },
@@ -168,7 +169,7 @@ async function emptyListLines({ history }: QueueControl, filter: MailFilter): Pr
     : null;
   if (page === null || page.messages.length === 0) return ['No messages.'];
   return [
-    'No messages in the queue. The latest in `queue history`:',
+    'No queued message matches. The latest in `queue history`:',
     ...page.messages.flatMap(summaryLines),
   ];
 }

@@ -7,7 +7,7 @@ import { HttpError } from '../../platform/http.js';
 import { NO_LOGIN, parseLoginScope } from '../address/login-scope.js';
 import { COUNTED_HOURS_MAX } from './counts.js';
 import type { HistoryPage, MessageHistory } from './history-types.js';
-import { parseAddressFilter } from './message-filter.js';
+import { parseAddressFilter, parseQueueAddressFilter } from './message-filter.js';
 import { EXPECTED_TIME, OUTCOMES, parseQueryTime } from './query.js';
 import { describeReach, type MailHistory } from './reader.js';
 import { CURSOR_PATTERN } from './search.js';
@@ -35,16 +35,18 @@ export const loginField = parsedField(parseLoginScope).describe(
 );
 
 /** The fields of a MessageFilter. */
-export const messageFilterFields = {
-  from: parsedField(parseAddressFilter).describe('Address or domain of the sender'),
-  to: parsedField(parseAddressFilter).describe('Address or domain of a recipient'),
+export const queueFilterFields = {
+  from: parsedField(parseQueueAddressFilter).describe('Address or domain of the sender'),
+  to: parsedField(parseQueueAddressFilter).describe('Address or domain of a recipient'),
   login: loginField,
 };
 
+const addressField = parsedField(parseAddressFilter);
+
 export const searchFields = {
-  ...messageFilterFields,
-  from: messageFilterFields.from.describe('Address, domain or local part (bob@) of the sender'),
-  to: messageFilterFields.to.describe('Address, domain or local part (bob@) of a recipient'),
+  from: addressField.describe('Address, domain or local part (bob@) of the sender'),
+  to: addressField.describe('Address, domain or local part (bob@) of a recipient'),
+  login: loginField,
   domain: textField.describe('Domain of the sender or a recipient'),
   message_id: textField,
   id: textField.describe('Queue ID'),

@@ -33,6 +33,14 @@ export function parseAddressFilter(text: string): string | InvalidValue {
   return new InvalidValue('expected an address, a domain, or <> for the sender of bounces');
 }
 
+/** The queue's filters also select mail to delete, and `bob@$DOMAIN` must not select every Bob. */
+export function parseQueueAddressFilter(text: string): string | InvalidValue {
+  if (!/[^\s@]@\s*$/.test(text)) return parseAddressFilter(text);
+  return new InvalidValue(
+    'expected a whole address or a domain; only the history finds local parts',
+  );
+}
+
 /** Stored indexes depend on the spelling of these terms. */
 export function messageTerms({ from, to, user }: FilteredMessage): string[] {
   const terms = [LOGIN_TERM + loginScopeOf(user)];

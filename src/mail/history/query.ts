@@ -45,7 +45,6 @@ export function termsOf(event: MailEventData): string[] {
   // Another program may have added the event.
   const given = Array.isArray(originalTo) ? originalTo.map(String) : [];
   const terms = messageTerms({ from, to: [to, ...given], user });
-  // The queue's filters take no local part, because they also select the mail to delete.
   terms.push(
     localPartTerm('from', from),
     ...[to, ...given].map((each) => localPartTerm('to', each)),

@@ -5,7 +5,7 @@ import { z } from 'zod';
 import { parseDuration } from '../../config/duration.js';
 import { HttpError } from '../../platform/http.js';
 import { Response } from '../../service/response.js';
-import { type MessageReference, messageFilterFields } from '../history/history-api.js';
+import { type MessageReference, queueFilterFields } from '../history/history-api.js';
 import type { MailDetails } from './mail-entry.js';
 import { MAIL_STATES, type MailChange, type QueueControl } from './queue-control.js';
 
@@ -18,7 +18,7 @@ export const filterFields = {
     .pipe(z.array(z.enum(MAIL_STATES)))
     .optional()
     .describe(`One or more of ${MAIL_STATES.join(', ')}; all but failed by default`),
-  ...messageFilterFields,
+  ...queueFilterFields,
   older: z
     .string()
     .transform(parseDuration)

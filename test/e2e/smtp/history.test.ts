@@ -95,7 +95,10 @@ it('tells what happened to each recipient, and collapses repeated deferrals', as
   expect(await queue('history', '--to', 'nobody.test')).toMatch(/^No messages; .* back to 20/);
   expect(await queue('history', '--to', 'bob')).toContain('<Bob@example.net> delivered: 250');
   expect(await queue('history', '--to', 'bo')).toContain('take a whole address');
-  expect(await queue('--state', 'failed', '--to', 'gone@')).toContain('No messages.');
+  expect(await at(store, 'queue', 'delete', '--to', 'gone@')).toMatchObject({
+    code: 2,
+    error: expect.stringContaining('only the history finds local parts'),
+  });
 });
 
 it('does not list a delivered recipient as failed', async () => {
