@@ -81,7 +81,7 @@ async function moveBatch(
   const done = idsOf(ours.filter((_, at) => outcomes[at] === true));
   await from.admin.remove(done);
   const skipped = ours.filter((job, at) => outcomes[at] === false && isWaiting(job));
-  // Unlike a release, this restores the job's delay and its position in the queue.
+  // Unlike a release, this restores the job's delay.
   await Promise.all(skipped.map(({ id, at }) => from.change(id, { runAt: at ?? 0 })));
   const failure = results.find((each) => each.status === 'rejected');
   if (failure === undefined) return done;
