@@ -108,25 +108,25 @@ describe('latency monitor', () => {
   it('keeps the longest sample of each second until it is reset', () => {
     const settings = settingsOf();
     const monitor = new LatencyMonitor(settings);
-    monitor.note('fsync', 500, NOW);
+    monitor.note('fast-command', 500, NOW);
     expect(monitor.events()).toEqual([]);
     setConfig(settings, ['latency-monitor-threshold', '100']);
-    monitor.note('fsync', 99, NOW);
-    monitor.note('fsync', 100, NOW);
-    monitor.note('fsync', 150, NOW + 10);
-    monitor.note('fsync', 120, NOW + 20);
-    monitor.note('fsync', 110, NOW + 1000);
+    monitor.note('fast-command', 99, NOW);
+    monitor.note('fast-command', 100, NOW);
+    monitor.note('fast-command', 150, NOW + 10);
+    monitor.note('fast-command', 120, NOW + 20);
+    monitor.note('fast-command', 110, NOW + 1000);
     monitor.note('command', 200, NOW);
-    expect(monitor.history('fsync')).toEqual([
+    expect(monitor.history('fast-command')).toEqual([
       { time: NOW / 1000, latency: 150 },
       { time: NOW / 1000 + 1, latency: 110 },
     ]);
     expect(monitor.events()[0]).toEqual({
-      event: 'fsync',
+      event: 'fast-command',
       last: { time: NOW / 1000 + 1, latency: 110 },
       max: 150,
     });
-    expect(monitor.reset(['fsync', 'nosuch'])).toBe(1);
+    expect(monitor.reset(['fast-command', 'nosuch'])).toBe(1);
     expect(monitor.reset([])).toBe(1);
     expect(monitor.events()).toEqual([]);
   });
@@ -135,9 +135,9 @@ describe('latency monitor', () => {
     const settings = settingsOf();
     setConfig(settings, ['latency-monitor-threshold', '1']);
     const monitor = new LatencyMonitor(settings);
-    for (let i = 0; i < 200; i++) monitor.note('fsync', 5, NOW + i * 1000);
-    expect(monitor.history('fsync')).toHaveLength(160);
-    expect(monitor.history('fsync')[0]!.time).toBe(NOW / 1000 + 40);
+    for (let i = 0; i < 200; i++) monitor.note('fast-command', 5, NOW + i * 1000);
+    expect(monitor.history('fast-command')).toHaveLength(160);
+    expect(monitor.history('fast-command')[0]!.time).toBe(NOW / 1000 + 40);
   });
 });
 
