@@ -89,15 +89,24 @@ async function changeJobs(
   const places = given.state as readonly JobState[] | undefined;
   if (ids.length > 0 === (places !== undefined)) throw new CliError('expected ids, or --state');
   let count = 0;
-  for (const place of places ?? []) count += await admin.eachIn(place, run);
-  const results = ids.length === 0 ? [] : await run(ids);
-  count += results.filter(Boolean).length;
+  const skipped = new Set<string>();
+  const change: JobAction = async (some) => {
+    const results = await run(some);
+    for (const [at, id] of some.entries()) {
+      if (results[at] === true) count += 1;
+      else skipped.add(id);
+    }
+    return results;
+  };
+  for (const place of places ?? []) await admin.eachIn(place, change);
+  if (ids.length > 0) await change(ids);
   const text = `${pluralize(count, 'job')} ${done}`;
-  const missing = ids.filter((_, at) => results[at] !== true);
-  if (missing.length === 0) return { lines: [`${text}.`], data: { changed: count } };
+  if (skipped.size === 0) return { lines: [`${text}.`], data: { changed: count } };
   const taken = done === 'moved' ? ', or its id is taken in the target' : '';
-  const why = `not found, or in another state${taken}: ${missing.join(', ')}`;
-  throw new CliError(`${why}\n${text}`);
+  const why = `not found, or in another state${taken}`;
+  if (ids.length > 0) throw new CliError(`${why}: ${[...skipped].join(', ')}\n${text}`);
+  const lines = [`${text}.`, `${pluralize(skipped.size, 'job')} skipped: ${why}.`];
+  return { lines, data: { changed: count, skipped: skipped.size } };
 }
 
 async function dropQueue(call: CliCall): Promise<Answer> {

@@ -58,7 +58,7 @@ export function jobActions(queue: string): readonly Action[] {
       done: 'held',
       skips: 'no longer waiting',
       run: change(queue, 'holdJobs'),
-      text: 'Workers do not get them until somebody releases them.',
+      text: 'Workers do not get them until somebody releases them, which also ends their delay.',
     },
     {
       verb: 'Move',

@@ -227,6 +227,19 @@ export function queueTests(member: () => Daemon): void {
   });
 
   describe('jobs', () => {
+    it('counts the jobs that a move by state has skipped', async () => {
+      const redis = new Redis(member().port, '127.0.0.1');
+      const open = (name: string) => new JobQueue(new RedisJobStore(redis), name);
+      const [source, target] = [open('old'), open('new')];
+      for (const id of ['a', 'b', 'c']) await source.enqueue({ id, payload: 'moving' });
+      await target.enqueue({ id: 'b', payload: 'resident' });
+      const { out } = await at(member(), 'jobs', 'move', 'old', 'new', '--state', 'ready');
+      expect(out).toMatch(/^2 jobs moved\.\n1 job skipped: .* id is taken in the target\.$/);
+      expect(await source.admin.ids('ready', {})).toEqual(['b']);
+      await Promise.all([source.delete(), target.delete()]);
+      redis.disconnect();
+    });
+
     it('lists queues, and shows, replays and purges dead jobs', async () => {
       const redis = new Redis(member().port, '127.0.0.1');
       const queue = new JobQueue(new RedisJobStore(redis), 'letters');
