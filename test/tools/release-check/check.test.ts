@@ -210,3 +210,9 @@ it('selects steps by name or by group', () => {
   expect(chosenNames(plan, { skip: 'sim' })).toEqual(['simple']);
   expect(() => chosenNames(plan, { only: 'si' })).toThrow('there is no step "si"');
 });
+
+it('selects one step by its full name, although other names start with it', () => {
+  const plan = { required: [step('ci'), step('ci-long')], drills: [] };
+  expect(chosenNames(plan, { only: 'ci' })).toEqual(['ci']);
+  expect(chosenNames(plan, { skip: 'ci' })).toEqual(['ci-long']);
+});

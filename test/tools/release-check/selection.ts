@@ -29,10 +29,12 @@ export function chooseSteps(check: ReleaseCheck, plan: ReleasePlan, flags: Selec
   return [...new Set(chosen)].filter((step) => !skipped.includes(step));
 }
 
-/** The steps that `names` select, in that order. `chaos` selects every `chaos-*` step. */
+/** The steps that `names` select, in that order. `chaos` names no step, and selects `chaos-*`. */
 function selectSteps(steps: readonly Step[], names: readonly string[]): Step[] {
   return names.flatMap((name) => {
-    const found = steps.filter((step) => `${step.name}-`.startsWith(`${name}-`));
+    const named = steps.find((step) => step.name === name);
+    if (named !== undefined) return [named];
+    const found = steps.filter((step) => step.name.startsWith(`${name}-`));
     if (found.length === 0) throw new Error(`there is no step "${name}"; --list shows the steps`);
     return found;
   });
