@@ -230,7 +230,8 @@ export function queueTests(member: () => Daemon): void {
     it('counts the jobs that a move by state has skipped', async () => {
       const redis = new Redis(member().port, '127.0.0.1');
       const open = (name: string) => new JobQueue(new RedisJobStore(redis), name);
-      const [source, target] = [open('old'), open('new')];
+      const source = open('old');
+      const target = open('new');
       for (const id of ['a', 'b', 'c']) await source.enqueue({ id, payload: 'moving' });
       await target.enqueue({ id: 'b', payload: 'resident' });
       const { out } = await at(member(), 'jobs', 'move', 'old', 'new', '--state', 'ready');
