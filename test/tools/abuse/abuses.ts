@@ -31,24 +31,32 @@ export interface Abuse {
   readonly followerMayRefuse?: true;
 }
 
-/** A script may use its five-second budget on each node, and the nodes share CPU cores here. */
-const SCRIPT_MS_MAX = 1000 + 5000 * Math.max(1, 3 / cpus().length);
+/** Every node runs a script, and the nodes share CPU cores here. */
+const NODES_PER_CORE = Math.max(1, 3 / cpus().length);
+/** The limits of docs/use/compatibility.md#scripts. Only the first call gets overtime. */
+const FIRST_CALL_MS_MAX = 60_000;
+const REPEATED_CALL_MS_MAX = 1000 + 5000 * NODES_PER_CORE;
 
 /** A script that calls a command again and again. */
 function loopScript(context: AbuseContext, call: string): Command {
   return ['EVAL', `for i=1,${context.scaled(100_000)} do redis.call(${call}) end`, '0'];
 }
 
-function script(name: string, data: NonNullable<Abuse['data']>, call: string): Abuse {
-  return {
-    name: `script: ${name} 100,000 times`,
-    data,
-    run: async (context) => {
-      const [ms, error] = await send(context.leader.port, loopScript(context, call));
-      context.notes.push(`the script ended after ${ms} ms ${error}`);
-    },
-    waitMsMax: SCRIPT_MS_MAX,
+/** The cases for the first call of a script that exhausts its budget, and for the second. */
+function script(name: string, data: NonNullable<Abuse['data']>, call: string): Abuse[] {
+  const run: Abuse['run'] = async (context) => {
+    const [ms, error] = await send(context.leader.port, loopScript(context, call));
+    context.notes.push(`the script ended after ${ms} ms ${error}`);
   };
+  const before: Abuse['before'] = async (context) => {
+    await run(context);
+    // A follower answers a read once it has run the script too.
+    for (const { port } of context.followers) await ask(port, 'GET none', FIRST_CALL_MS_MAX);
+  };
+  return [
+    { name: `script: ${name}, first call`, data, run, waitMsMax: FIRST_CALL_MS_MAX },
+    { name: `script: ${name}, second call`, data, before, run, waitMsMax: REPEATED_CALL_MS_MAX },
+  ];
 }
 
 /** Many clients repeat one command for ten seconds, followed by five idle seconds. */
@@ -91,17 +99,17 @@ const incompleteSet = encodeCommand(['SET', 'announced', '']).replace('$0\r\n\r\
 const CLAIM_ALL = ['XAUTOCLAIM', 'stream', 'group', 'two', '0', '-', 'COUNT', '1000000'];
 
 export const ABUSES: readonly Abuse[] = [
-  script(
+  ...script(
     'LPOS on a list of 1 M elements',
     (scaled) => [list('list', scaled(1_000_000))],
     "'LPOS','list','nope'",
   ),
-  script(
+  ...script(
     'SUNIONSTORE of 200,000',
     (scaled) => [set('set', scaled(200_000))],
     "'SUNIONSTORE','copy','set'",
   ),
-  script(
+  ...script(
     'SORT of 200,000',
     (scaled) => [set('set', scaled(200_000))],
     "'SORT','set','ALPHA','LIMIT','0','1'",
@@ -120,7 +128,7 @@ export const ABUSES: readonly Abuse[] = [
       notes.push(`first answer after ${Math.round(performance.now() - started)} ms`);
     },
     followerMayRefuse: true,
-    waitMsMax: SCRIPT_MS_MAX,
+    waitMsMax: FIRST_CALL_MS_MAX,
   },
   {
     name: 'SET of the largest value at the leader',

@@ -10,6 +10,8 @@ export class AbuseContext {
   /** Printed after the case's result. */
   readonly notes: string[] = [];
   readonly leader: Daemon;
+  readonly followers: readonly Daemon[];
+  /** The follower that a case acts on. */
   readonly follower: Daemon;
   readonly #scale: number;
   readonly #sockets: Socket[] = [];
@@ -18,7 +20,8 @@ export class AbuseContext {
   /** `scale`: 1, or less for a short run; all sizes and times are multiplied by it. */
   constructor(cluster: Cluster, leader: Daemon, scale: number) {
     this.leader = leader;
-    this.follower = cluster.others(leader)[0]!;
+    this.followers = cluster.others(leader);
+    this.follower = this.followers[0]!;
     this.#scale = scale;
   }
 

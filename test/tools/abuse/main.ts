@@ -17,6 +17,7 @@ import { send } from './load-clients.js';
 
 const WAIT_MS_MAX = 1000;
 const REDIS_FACTOR = 1.5;
+const NAME_WIDTH = 52;
 
 const { values } = parseArgs({
   options: {
@@ -73,7 +74,7 @@ async function runCase(abuse: Abuse): Promise<boolean> {
   const limit = await latencyLimitOf(abuse);
   const cluster = await Cluster.start(3);
   const context = new AbuseContext(cluster, await cluster.leader(), SCALE);
-  const { leader, follower, notes } = context;
+  const { leader, followers, notes } = context;
   let seen: Observation[] = [];
   const failures: string[] = [];
   try {
@@ -82,8 +83,7 @@ async function runCase(abuse: Abuse): Promise<boolean> {
     for (const fill of abuse.data?.(scaled) ?? []) await fill(leader.port);
     const term = await termOf(leader.port);
     await abuse.before?.(context);
-    const [third] = cluster.others(leader).filter((each) => each !== follower);
-    const ports = [leader.port, follower.port, third!.port];
+    const ports = [leader, ...followers].map(({ port }) => port);
     seen = await withBystanders(ports, () => abuse.run(context));
     const now = await termOf(leader.port);
     if (now !== term) failures.push(`the term went from ${term} to ${now}`);
@@ -95,7 +95,7 @@ async function runCase(abuse: Abuse): Promise<boolean> {
     await cluster.stop().catch((error: Error) => failures.push(error.message));
   }
   const waits = seen.map(({ longestMs }) => Math.round(longestMs).toFixed(0).padStart(9));
-  console.log(`${abuse.name.padEnd(50)}${waits.join('')}${limit.toFixed(0).padStart(9)}`);
+  console.log(`${abuse.name.padEnd(NAME_WIDTH)}${waits.join('')}${limit.toFixed(0).padStart(9)}`);
   for (const note of notes) console.log(`    ${note}`);
   for (const fault of failures) console.log(`    WRONG: ${fault}`);
   return failures.length === 0;
@@ -103,7 +103,7 @@ async function runCase(abuse: Abuse): Promise<boolean> {
 
 console.log('longest wait of a well-behaved client, ms');
 const columns = ['leader', 'follower', 'other', 'limit'].map((name) => name.padStart(9));
-console.log(`${''.padEnd(50)}${columns.join('')}`);
+console.log(`${''.padEnd(NAME_WIDTH)}${columns.join('')}`);
 let wrong = 0;
 const chosen = ABUSES.filter(({ name }) => only.some((text) => name.includes(text)));
 if (chosen.length === 0) {
