@@ -1,6 +1,6 @@
 # The image for helios-atlasd (the default), helios-smtp and the mailbox of docker-compose.yml.
 
-FROM node:24-slim AS build
+FROM node:26-slim AS build
 WORKDIR /app
 COPY package.json package-lock.json .npmrc ./
 RUN npm ci
@@ -12,7 +12,7 @@ COPY bin ./bin
 ARG COMMIT
 RUN HELIOS_COMMIT=$COMMIT npm run build && npm run warm-up && npm prune --omit=dev
 
-FROM node:24-slim
+FROM node:26-slim
 # The store accepts other containers once it has a password (HELIOS_REQUIREPASS_FILE), or with
 # HELIOS_PROTECTED_MODE=no.
 ENV NODE_ENV=production SMTP_HOST=0.0.0.0 METRICS_HOST=0.0.0.0

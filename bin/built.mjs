@@ -40,6 +40,7 @@ const loaded = new Map();
 /** Imports a module from dist/. Exits with an explanation if Helios is not built. */
 export function built(path) {
   refuseWindows();
+  requireNode();
   requireBuild();
   return import(new URL(`../dist/${path}`, import.meta.url));
 }
@@ -47,6 +48,7 @@ export function built(path) {
 /** Loads a bundled program and returns its exports. */
 export function program(name) {
   if (name !== 'cli') refuseWindows();
+  requireNode();
   requireBuild();
   const file = `program-${name}.cjs`;
   // Node applies source maps only to modules that its own loader has loaded.
@@ -66,6 +68,18 @@ function codeOf(name) {
 function refuseWindows() {
   if (process.platform !== 'win32') return;
   process.stderr.write('helios: Windows is not supported. Run Helios in WSL 2 or in a container\n');
+  process.exit(1);
+}
+
+/** npm only warns about `engines`, and an older Node would fail later, at its first missing API. */
+function requireNode() {
+  const manifest = readFileSync(new URL('../package.json', import.meta.url), 'utf8');
+  const oldest = Number(JSON.parse(manifest).engines.node.replace('>=', ''));
+  const { node } = process.versions;
+  if (Number.parseInt(node, 10) >= oldest) return;
+  process.stderr.write(
+    `helios: needs Node ${oldest} or newer, but ${process.execPath} is ${node}\n`,
+  );
   process.exit(1);
 }
 

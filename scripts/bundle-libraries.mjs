@@ -21,7 +21,7 @@ const manifest = JSON.parse(readFileSync('package.json', 'utf8'));
 const libraries = Object.values(manifest.exports);
 
 /** These dependencies are only ES modules, which Jest cannot `require`, so they are bundled. */
-const ES_MODULES = ['@exodus/bytes'];
+const ES_MODULES = ['@exodus/bytes', 'p-limit'];
 const external = Object.keys(manifest.dependencies)
   .filter((name) => !ES_MODULES.includes(name))
   .map((name) => new RegExp(`^${name}(/|$)`));

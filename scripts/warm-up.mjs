@@ -64,9 +64,8 @@ while (!(await ask(port, 'RAFT.READY')).startsWith('+OK')) {
   await new Promise((resolve) => setTimeout(resolve, 50));
 }
 for (const command of COMMANDS) await ask(port, command);
-// A running node changes V8's flags, and Node 24 accepts a cache only with the flags that made it.
+// A running node changes V8's flags, and V8 accepts a cache only with the flags that made it.
 const { systemProcess } = await built('platform/process.js');
-systemProcess.keepCode(false);
 systemProcess.limitHeapGrowth(false);
 storeCode();
 process.exit();

@@ -22,7 +22,7 @@ export function readArguments(
   problems: Problems,
 ): Map<string, string> {
   const given = new Map<string, string>();
-  for (let at = 0; at < argv.length; ) {
+  for (let at = 0; at < argv.length;) {
     const word = argv[at++] ?? '';
     const match = /^--?([A-Za-z][A-Za-z0-9._-]*)(?:=([\s\S]*))?$/.exec(word);
     if (match === null) {

@@ -69,12 +69,7 @@ export function isForming({ members }: StoreView): boolean {
 
 /** Why a member that is up takes no part in replication. */
 export type Detachment =
-  | 'fenced'
-  | 'empty'
-  | 'other cluster'
-  | 'other timeline'
-  | 'partitioned'
-  | 'unresponsive';
+  'fenced' | 'empty' | 'other cluster' | 'other timeline' | 'partitioned' | 'unresponsive';
 
 /** Null if the member replicates, or is down. */
 export function detachmentOf(

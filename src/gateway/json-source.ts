@@ -37,7 +37,7 @@ function skipSpaces(text: string, at: number): number {
 /** The source text of each array element. */
 export function elementsOf(array: string): string[] {
   const elements: string[] = [];
-  for (let at = skipSpaces(array, 0) + 1; ; ) {
+  for (let at = skipSpaces(array, 0) + 1; ;) {
     const end = endOfValue(array, at);
     const element = array.slice(at, end).trim();
     if (element !== '') elements.push(element);
@@ -49,7 +49,7 @@ export function elementsOf(array: string): string[] {
 /** The source text of a field's value. As in JSON.parse, the last duplicate wins. */
 export function fieldOf(object: string, wanted: string): string | undefined {
   let found: string | undefined;
-  for (let at = skipSpaces(object, 0) + 1; ; ) {
+  for (let at = skipSpaces(object, 0) + 1; ;) {
     const start = skipSpaces(object, at);
     if (object.charCodeAt(start) !== QUOTE) return found;
     const nameEnd = endOfString(object, start);

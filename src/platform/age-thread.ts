@@ -103,11 +103,9 @@ function startThread(): AgeThread {
   const buffers: AgeBuffers = { input: shared(), output: shared() };
   // The path resolves from both src/platform and dist/platform.
   const program = new URL('../../dist/platform/age-worker.cjs', import.meta.url);
-  // Before Node 20.19.3, X25519 in Web Crypto prints an ExperimentalWarning.
-  const execArgv = ['--no-warnings'];
   const worker = new Worker(program, {
     workerData: buffers,
-    execArgv,
+    execArgv: [],
     resourceLimits: HEAP_LIMITS,
   });
   worker.on('error', () => {

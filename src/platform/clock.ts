@@ -71,7 +71,7 @@ export const systemClock: Clock = {
   slept: suspendedMs,
   idle: () => performance.nodeTiming.idleTime,
   after(ms, run) {
-    // Node 24 prints a warning for a negative delay.
+    // Node prints a warning for a negative delay.
     const timer = setTimeout(run, Math.min(Math.max(ms, 0), TIMER_MS_MAX));
     return { cancel: () => clearTimeout(timer) };
   },

@@ -56,8 +56,6 @@ export interface ProcessInfo {
   collectOnce?(): void;
   /** If enabled, V8 collects garbage whenever the heap has grown by 25%. */
   limitHeapGrowth?(limits: boolean): void;
-  /** If enabled, idle-time GC keeps compiled code instead of freeing memory. Node 24 only. */
-  keepCode?(keeps: boolean): void;
 }
 
 const ARCH_NAMES: Readonly<Record<string, string>> = { x64: 'x86_64', arm64: 'aarch64' };
@@ -65,8 +63,6 @@ const ARCH_NAMES: Readonly<Record<string, string>> = { x64: 'x86_64', arm64: 'aa
 /** Up to this heap size, a full GC takes only tens of milliseconds. */
 export const SMALL_HEAP_BYTES = 64 * 2 ** 20;
 const LAST_RESORT_GC = { type: 'major', execution: 'sync', flavor: 'last-resort' } as const;
-/** Older versions may run only a minor GC with those options. */
-const HAS_LAST_RESORT_GC = Number.parseInt(process.versions.node, 10) >= 24;
 
 let lastRss = 0;
 
@@ -122,8 +118,8 @@ export const systemProcess: ProcessInfo = {
   collectGarbage() {
     if (globalThis.gc === undefined) return false;
     const isSmall = (): boolean => memoryUsage().heapUsed < SMALL_HEAP_BYTES;
-    if (!HAS_LAST_RESORT_GC || !isSmall()) globalThis.gc();
-    // Node 24 returns free pages only after a last-resort GC, which is too slow for large heaps.
+    if (!isSmall()) globalThis.gc();
+    // V8 returns free pages only after a last-resort GC, which is too slow for large heaps.
     if (isSmall()) globalThis.gc(LAST_RESORT_GC);
     return true;
   },
@@ -133,10 +129,6 @@ export const systemProcess: ProcessInfo = {
     globalThis.gc?.({ type: 'minor' });
   },
   limitHeapGrowth: (limits) => setFlagsFromString(`--heap-growing-percent=${limits ? 25 : 0}`),
-  keepCode(keeps) {
-    if (!process.versions.node.startsWith('24.')) return;
-    setFlagsFromString(`--${keeps ? 'no-' : ''}memory-reducer-favors-memory`);
-  },
 };
 
 /** Returns an external IP address of this machine, preferring IPv4, or else `fallback`. */

@@ -83,7 +83,7 @@ class SystemScratchFile implements ScratchFile {
 
   write(position: number, bytes: Uint8Array): void {
     attempt('write', this.#path, () => {
-      for (let at = 0; at < bytes.length; ) {
+      for (let at = 0; at < bytes.length;) {
         at += fs.writeSync(this.#fd, bytes, at, bytes.length - at, position + at);
       }
     });
@@ -102,7 +102,7 @@ class SystemScratchFile implements ScratchFile {
 
   read(position: number, target: Uint8Array): void {
     attempt('read', this.#path, () => {
-      for (let at = 0; at < target.length; ) {
+      for (let at = 0; at < target.length;) {
         const count = fs.readSync(this.#fd, target, at, target.length - at, position + at);
         if (count === 0) throw new Error('unexpected end of file');
         at += count;

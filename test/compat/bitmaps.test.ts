@@ -1,6 +1,6 @@
 // Compares the replies to bit commands with those of a real redis-server.
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterAll, beforeAll, describe, it } from 'vitest';
 import { HAS_REDIS } from '../harness/redis-server.js';
 import { Comparison } from './comparison.js';

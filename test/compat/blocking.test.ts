@@ -2,7 +2,7 @@
 // each command, each connection must have received the same bytes from both.
 
 import { rmSync } from 'node:fs';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterAll, beforeAll, describe, it } from 'vitest';
 import { type Daemon, startAlone } from '../harness/daemon.js';
 import { RawClient, resp } from '../harness/raw-client.js';
@@ -172,6 +172,6 @@ describe.skipIf(!IS_REDIS_7 || !HAS_REDIS_7_2)('blocked clients against redis-se
   it('get the same elements in the same order', async () => {
     const steps = fc.array(step, { minLength: 5, maxLength: 40, size: 'max' });
     const runs = { numRuns: tries(60), seed: 7 + SCALE };
-    await fc.assert(fc.asyncProperty(steps, compareSteps), runs);
+    await fc.assert(fc.property(steps, compareSteps), runs);
   });
 });

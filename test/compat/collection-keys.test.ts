@@ -1,7 +1,7 @@
 // Collection commands whose keys follow a count: compares the keys found with COMMAND GETKEYS of a
 // real redis-server. The other properties of the commands are compared in command-table.test.ts.
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { hashCommands } from '../../src/store/commands/hashes/hashes.js';
 import { keysOf } from '../../src/store/commands/key-specifications.js';
@@ -46,7 +46,7 @@ describe.skipIf(!HAS_REDIS)('keys of collection commands', () => {
     const count = fc.constantFrom('0', '1', '2', '3', '9', '-1', 'x');
     for (const row of rows.filter((candidate) => candidate.flags.includes('movablekeys'))) {
       const isStore = row.keys[0]!.place.type === 'range';
-      const commands = fc.sample(
+      const commands = await fc.sample(
         fc
           .tuple(count, fc.array(word, { minLength: 2, maxLength: 5 }))
           .map(([n, words]) => [row.name, ...(isStore ? ['dst'] : []), n, ...words]),

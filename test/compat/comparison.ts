@@ -7,7 +7,7 @@
 //
 // Arguments are byte strings (latin1). Comparison.stop() in afterAll.
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { dataCommands } from '../../src/store/commands/registry.js';
 import { IS_VALKEY } from '../harness/redis-server.js';
 import { SCALE, tries } from '../harness/scale.js';
@@ -118,16 +118,11 @@ export class Comparison {
       maxLength: options.length ?? 30,
       size: 'max',
     });
-    const property = fc.asyncProperty(sequence, async (commands) => {
+    const property = fc.property(sequence, async (commands) => {
       await this.compare([...(options.setup ?? []), ...commands], options);
     });
     const settings = { numRuns: tries(options.runs), seed: options.seed + SCALE - 1 };
-    const result = await fc.check(property, settings);
-    if (!result.failed) return;
-    const cause = result.errorInstance instanceof Error ? result.errorInstance.message : '';
-    throw new Error(
-      `${cause}\n(seed ${result.seed}, ${result.numRuns} runs, shrunk ${result.numShrinks} times)`,
-    );
+    await fc.assert(property, settings);
   }
 
   /** Null when both sides agree; otherwise a description. */

@@ -1,7 +1,7 @@
 // Keyspace events compared with the notifications of a real redis-server: the same commands cause
 // the same events, for the same keys and databases, in the same order.
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { EVENTS } from '../../src/store/keyspace/events.js';
 import { dumpValue } from '../../src/store/storage/rdb/dump.js';
@@ -214,7 +214,7 @@ describe.skipIf(!IS_REDIS_7)('keyspace events', () => {
 
   it('match those of Redis for random commands', async () => {
     const sequence = fc.array(fc.oneof(...commands), { minLength: 1, maxLength: 40, size: 'max' });
-    const property = fc.asyncProperty(sequence, async (sample) => {
+    const property = fc.property(sequence, async (sample) => {
       const expected = await expectedEvents('A', sample);
       const own = heliosEvents(sample).filter(([, event]) => !NOT_SENT.includes(event));
       expect(own).toEqual(expected);

@@ -2,7 +2,7 @@
 //
 //   HELIOS_REDIS_SERVER=/path/to/redis-server npx vitest run test/compat/field-expiry
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterAll, beforeAll, describe, it } from 'vitest';
 import { IS_VALKEY, isRedisAtLeast } from '../harness/redis-server.js';
 import { type Command, Comparison } from './comparison.js';

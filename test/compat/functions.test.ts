@@ -1,7 +1,7 @@
 // Compares FUNCTION and FCALL with a real redis-server: error texts, what a library and a function
 // may do, and random sequences of changes to the libraries.
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { arityMatches } from '../../src/store/commands/catalogue.js';
 import { wrongArity } from '../../src/store/commands/errors.js';
@@ -219,7 +219,7 @@ describe.skipIf(!IS_REDIS_7)('functions against redis-server', () => {
       command('function', 'list', 'withcode'),
       command('function', 'stats'),
     );
-    const property = fc.asyncProperty(
+    const property = fc.property(
       fc.array(anyCommand, { minLength: 9, maxLength: 25 }),
       async (all) => {
         const dumps = [all[0]!, all[1]!].map((args) => payloadOf(args));

@@ -2,7 +2,7 @@
 // values at the limits of Redis' encodings and number formats; options in every combination,
 // including invalid ones.
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { Command } from './comparison.js';
 
 type Part = string | fc.Arbitrary<string> | fc.Arbitrary<readonly string[]>;

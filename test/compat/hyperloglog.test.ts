@@ -1,6 +1,6 @@
 // Compares HyperLogLogs with those of a real redis-server: replies and bytes.
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterAll, beforeAll, describe, it } from 'vitest';
 import { HAS_REDIS } from '../harness/redis-server.js';
 import { Comparison } from './comparison.js';

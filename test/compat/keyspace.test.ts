@@ -1,6 +1,6 @@
 // Compares commands on keys, expiry, databases and DEBUG DIGEST with a real redis-server.
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { plain } from '../harness/plain-reply.js';
 import { HAS_REDIS, HAS_REDIS_7_2, IS_REDIS_7 } from '../harness/redis-server.js';

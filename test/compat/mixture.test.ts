@@ -1,7 +1,7 @@
 // Random commands over all types on a real server and on a node: alone, in MULTI, in scripts and
 // functions, and denied. `npm run tool -- compat-random` sends a million.
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { IS_REDIS_7 } from '../harness/redis-server.js';
 import { tries } from '../harness/scale.js';
@@ -29,7 +29,7 @@ describe.skipIf(!IS_REDIS_7)('a node and a real server', () => {
         minLength: 20,
         maxLength: 40,
       });
-      const property = fc.asyncProperty(sequence, async (parts) => {
+      const property = fc.property(sequence, async (parts) => {
         expect(await pair.difference(parts.flat(), protocol)).toBeNull();
       });
       await fc.assert(property, { numRuns: tries(40), seed: protocol });

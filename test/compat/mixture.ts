@@ -1,7 +1,7 @@
 // Generates random commands for all data types: standalone, in MULTI, in scripts and functions, and
 // as a restricted user. Commands with random replies or undefined order are excluded.
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { Command } from './comparison.js';
 import { command, floatText, integerText, someOf, text, writesOfEveryType } from './generators.js';
 
@@ -231,7 +231,7 @@ export interface CommandMixOptions {
 }
 
 /** The names of all commands here. */
-export function commandNames(): string[] {
+export async function commandNames(): Promise<string[]> {
   const lists = [
     STRINGS,
     ANY_TYPE,
@@ -243,8 +243,9 @@ export function commandNames(): string[] {
     STREAMS,
     NEWER_COMMANDS,
   ];
-  const sample = lists.flat().flatMap((one) => fc.sample(one, { numRuns: 30, seed: 1 }));
-  return [...new Set(sample.map(([name]) => name!))];
+  const samples = lists.flat().map((one) => fc.sample(one, { numRuns: 30, seed: 1 }));
+  const commands = (await Promise.all(samples)).flat();
+  return [...new Set(commands.map(([name]) => name!))];
 }
 
 /** A user for whom some commands and keys are denied. Sent once to both servers. */

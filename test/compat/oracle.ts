@@ -22,7 +22,7 @@ export class Oracle {
   constructor(port: number, server: RedisServer | null = null) {
     this.server = server;
     this.#socket = connect(port, '127.0.0.1');
-    this.#socket.on('data', (chunk) => this.#receive(chunk.latin1Slice(0, chunk.length)));
+    this.#socket.on('data', (chunk: Buffer) => this.#receive(chunk.latin1Slice(0, chunk.length)));
   }
 
   static async start(): Promise<Oracle> {
@@ -65,7 +65,7 @@ export class Oracle {
   #receive(text: string): void {
     this.#received += text;
     let at = 0;
-    for (let next = parseTree(this.#received, at); next !== null; ) {
+    for (let next = parseTree(this.#received, at); next !== null;) {
       this.#trees.push(next.tree);
       at = next.end;
       next = parseTree(this.#received, at);

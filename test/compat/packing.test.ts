@@ -2,7 +2,7 @@
 // encodings, with random edits across it. The limits are set low on both sides, so that short
 // sequences cross them.
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { packingLimits } from '../../src/store/keyspace/packing-limits.js';
 import { IS_REDIS_7 } from '../harness/redis-server.js';

@@ -69,7 +69,7 @@ export class ServerPair {
     for (const [user, library] of added) {
       if (user!.kind === '-' || library!.kind === '-') throw new Error(user!.text + library!.text);
     }
-    const names = commandNames();
+    const names = await commandNames();
     const known = await this.both([['command', 'info', ...names]]);
     const has = (at: number) => known.every(([infos]) => infos!.items[at]!.items.length > 0);
     return new Set(names.filter((_, at) => has(at)));

@@ -6,7 +6,7 @@
 // apart. Several patterns that match, and UNSUBSCRIBE without names, have no defined order.
 
 import { rmSync } from 'node:fs';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { RawClient } from '../harness/raw-client.js';
 import { IS_REDIS_7, RedisServer } from '../harness/redis-server.js';
@@ -167,7 +167,7 @@ describe.skipIf(!IS_REDIS_7)('pub/sub as in redis-server', () => {
 
   test('delivers the same replies and messages to each connection', async () => {
     const clientSets = [new ClientSet(theirs.port), new ClientSet(ours.port)] as const;
-    const property = fc.asyncProperty(steps, async (sample) => {
+    const property = fc.property(steps, async (sample) => {
       const [expected, received] = await Promise.all(clientSets.map((talk) => talk.run(sample)));
       expect(received).toEqual(expected);
     });

@@ -7,7 +7,7 @@
 // --go-on        continues after a difference
 
 import { parseArgs } from 'node:util';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { REDIS_VERSION } from '../harness/redis-server.js';
 import type { Command } from './comparison.js';
 import { commandSequences } from './mixture.js';
@@ -35,7 +35,7 @@ async function shrink(
   let text = await pair.difference(left.flat(), protocol);
   const first = text ?? 'the difference does not come again';
   for (let size = left.length >> 1; size > 0; size >>= 1) {
-    for (let at = 0; at < left.length; ) {
+    for (let at = 0; at < left.length;) {
       const fewer = left.toSpliced(at, size);
       const difference = await pair.difference(fewer.flat(), protocol);
       if (difference === null) at += size;
@@ -53,7 +53,7 @@ async function main(): Promise<number> {
   try {
     const one = commandSequences({ newer: values.newer, known: await pair.prepare() });
     for (let seed = Number(values.seed); sent < Number(values.commands); seed++) {
-      const parts = fc.sample(one, { numRuns: STEPS, seed });
+      const parts = await fc.sample(one, { numRuns: STEPS, seed });
       const protocol = seed % 2 === 0 ? 2 : 3;
       const commands = parts.flat();
       sent += commands.length;

@@ -3,7 +3,7 @@
 //
 //   HELIOS_REDIS_SERVER=/path/to/redis-server npx vitest run test/compat/redis-8
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterAll, beforeAll, describe, it } from 'vitest';
 import { stringDigest } from '../../src/store/commands/strings/value-conditions.js';
 import { DEFAULT_LIMITS } from '../../src/store/keyspace/packing-limits.js';

@@ -1,7 +1,7 @@
 // Data directories are exchanged with a real Redis in both directions.
 
 import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterAll, describe, expect, it } from 'vitest';
 import { systemDisk } from '../../src/platform/disk.js';
 import { Keyspace } from '../../src/store/keyspace/keyspace.js';
@@ -157,7 +157,7 @@ describe.skipIf(!HAS_REDIS)('a real Redis', () => {
       ['helios-index', '1'],
       ['helios-term', '1'],
     ]);
-    for (let done = false; !done; ) {
+    for (let done = false; !done;) {
       done = writer.step(20);
       await adoption.sink.write(writer.drain());
     }
@@ -202,7 +202,7 @@ describe('files of Redis', () => {
     expect(readFileSync(`${directory}/appendonlydir/x`, 'latin1')).toBe('');
   });
 
-  it('the AOF parser ignores chunk boundaries, and fails only with E_AOF', () => {
+  it('the AOF parser ignores chunk boundaries, and fails only with E_AOF', async () => {
     const text = `#TS:1\r\n${command('SET', 'a', 'x'.repeat(50))}${command('DEL', '')}`.repeat(3);
     const read = (bytes: Buffer, cuts: number[]): string[] => {
       const out: string[] = [];
@@ -218,7 +218,7 @@ describe('files of Redis', () => {
     const whole = read(Buffer.from(text), []);
     expect(whole.length).toBe(6);
     const edit = fc.tuple(fc.nat(text.length - 1), fc.nat(255));
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.array(fc.nat(text.length), { maxLength: 9 }),
         fc.array(edit),

@@ -2,7 +2,7 @@
 // the node resolves time and randomness before it propagates a write.
 
 import { rmSync } from 'node:fs';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { Redis } from 'ioredis';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { parseInfo } from '../../src/base/info-reply.js';
@@ -135,7 +135,7 @@ describe.skipIf(!HAS_REDIS)('a redis-server replica of a node', () => {
   }
 
   it('has the same data after any commands', async () => {
-    const commands = fc.sample(fc.oneof(...generators), { numRuns: sampled(1500), seed: 7 });
+    const commands = await fc.sample(fc.oneof(...generators), { numRuns: sampled(1500), seed: 7 });
     for (let at = 0; at < commands.length; at += 20) {
       const some = commands.slice(at, at + 20) as Command[];
       const batch = at % 3 === 0 ? client.multi() : client.pipeline();
@@ -159,7 +159,7 @@ describe.skipIf(!HAS_REDIS)('a redis-server replica of a node', () => {
     }
     await client.xgroup('CREATE', 'feed', 'g', '0');
     await client.eval("for i = 1, 900 do redis.call('INCR', 'counted') end", 0);
-    const commands = fc.sample(fc.oneof(...generators), { numRuns: 200, seed: 8 }) as Command[];
+    const commands = await fc.sample(fc.oneof(...generators), { numRuns: 200, seed: 8 });
     const batch = client.pipeline();
     for (const [name, ...args] of commands) batch.call(name!, ...args);
     await batch.set('brief', 'last', 'PX', 1).exec();

@@ -1,7 +1,7 @@
 // Compares the replies of scripts with those of a real redis-server: conversions, error texts,
 // libraries.
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { dataCommands } from '../../src/store/commands/registry.js';
 import { Machine } from '../../src/store/machine/machine.js';
@@ -70,7 +70,7 @@ describe.skipIf(!IS_REDIS_7)('scripts against redis-server', () => {
   it('gives the same replies in RESP3', () => compare(3, corpus()));
 
   it('encodes the tables of random JSON in the same order', async () => {
-    const texts = fc.sample(fc.json({ maxDepth: 4 }), { numRuns: 200, seed: 5 });
+    const texts = await fc.sample(fc.json({ maxDepth: 4 }), { numRuns: 200, seed: 5 });
     const plain = texts.filter((text) => /^[\x20-\x7e]*$/.test(text));
     const script = 'return cjson.encode(cjson.decode(ARGV[1]))';
     const calls = plain.map((text) => [script, '0', text]);
@@ -79,7 +79,7 @@ describe.skipIf(!IS_REDIS_7)('scripts against redis-server', () => {
   });
 
   it('packs the tables of random JSON into the same bytes', async () => {
-    const texts = fc.sample(fc.json({ maxDepth: 4 }), { numRuns: 200, seed: 6 });
+    const texts = await fc.sample(fc.json({ maxDepth: 4 }), { numRuns: 200, seed: 6 });
     const script = 'return cmsgpack.pack(cjson.decode(ARGV[1]))';
     const plain = texts.filter((text) => /^[\x20-\x7e]*$/.test(text));
     const calls = plain.map((text) => [script, '0', text]);

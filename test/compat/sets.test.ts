@@ -1,6 +1,6 @@
 // Compares the replies to set commands with those of a real redis-server, in all three encodings.
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { HAS_REDIS, HAS_REDIS_7_2 } from '../harness/redis-server.js';
 import { type Command, Comparison } from './comparison.js';

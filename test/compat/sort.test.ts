@@ -1,7 +1,7 @@
 // Compares the replies to SORT with those of a real redis-server, except where Redis leaves the
 // order of equal elements open.
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterAll, beforeAll, describe, it } from 'vitest';
 import { HAS_REDIS } from '../harness/redis-server.js';
 import { type Command, Comparison } from './comparison.js';

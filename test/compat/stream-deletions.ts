@@ -1,6 +1,6 @@
 // Random deletions from a stream that two consumer groups read at different speeds.
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { Command } from './comparison.js';
 import { command, someOf } from './generators.js';
 

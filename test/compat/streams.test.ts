@@ -1,7 +1,7 @@
 // Compares streams with a real redis-server. Stream nodes are kept small, so that short sequences
 // cross node boundaries.
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterAll, beforeAll, describe, it } from 'vitest';
 import { packingLimits } from '../../src/store/keyspace/packing-limits.js';
 import { HAS_REDIS, IS_REDIS_7 } from '../harness/redis-server.js';

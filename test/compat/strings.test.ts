@@ -1,7 +1,7 @@
 // Compares the replies to string commands with those of a real redis-server, with random sequences
 // and known cases.
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterAll, beforeAll, describe, it } from 'vitest';
 import { HAS_REDIS } from '../harness/redis-server.js';
 import { type Command, Comparison } from './comparison.js';

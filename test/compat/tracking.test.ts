@@ -33,7 +33,7 @@ class RecordingClient {
   constructor(port: number) {
     this.#socket = connect(port, '127.0.0.1');
     this.#socket.setNoDelay(true);
-    this.#socket.on('data', (chunk) => this.#receive(chunk.latin1Slice()));
+    this.#socket.on('data', (chunk: Buffer) => this.#receive(chunk.latin1Slice()));
   }
 
   /** Sends commands in one write; returns replies and pushes up to the last reply. */

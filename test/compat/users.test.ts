@@ -2,7 +2,7 @@
 // and permitted commands. Redis 7.0 prints command rules differently from 7.2, so on 7.0 only their
 // effect is compared.
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { describeDenial } from '../../src/store/commands/permissions.js';
 import { Users } from '../../src/store/machine/acl/users.js';
@@ -114,7 +114,7 @@ describe.skipIf(!IS_REDIS_7)('ACL rules', () => {
     const isComparable = (rules: readonly string[]): boolean =>
       oracle.isCurrent || rules.filter((rule) => /^\([^)]*$/.test(rule)).length < 2;
     const sequences = fc.array(setUser.filter(isComparable), { minLength: 1, maxLength: 6 });
-    await fc.assert(fc.asyncProperty(sequences, compare), { numRuns: tries(150), seed: SCALE });
+    await fc.assert(fc.property(sequences, compare), { numRuns: tries(150), seed: SCALE });
   });
 
   it('require the same key and channel permissions as in redis-server', async () => {

@@ -3,7 +3,7 @@
 //
 //   HELIOS_REDIS_SERVER=/path/to/valkey-server npx vitest run test/compat/valkey-options
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterAll, beforeAll, describe, it } from 'vitest';
 import { IS_VALKEY, isRedisAtLeast } from '../harness/redis-server.js';
 import { Comparison } from './comparison.js';

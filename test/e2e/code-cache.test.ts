@@ -25,9 +25,17 @@ it('V8 accepts the code cache', async () => {
 });
 
 it('another release of Node, which may have the same V8, does not get the code cache', async () => {
-  const pretend = "Object.defineProperty(process, 'version', { value: 'v20.0.0' });";
+  const pretend = "Object.defineProperty(process, 'version', { value: 'v26.0.0-other' });";
   const { output } = await run(process.execPath, ['--input-type=module', '-e', pretend + PROGRAM]);
   expect(output).toMatch(/^(?:undefined\n)+function\n$/);
+});
+
+it('a program names the Node version that it needs', async () => {
+  const old =
+    "data:text/javascript,Object.defineProperty(process.versions,'node',{value:'24.9.0'})";
+  const { code, output } = await run(process.execPath, ['--import', old, 'bin/helios-atlasd']);
+  expect(output).toBe(`helios: needs Node 26 or newer, but ${process.execPath} is 24.9.0\n`);
+  expect(code).toBe(1);
 });
 
 const SPELLINGS = ['--max-old-space-size', '--max_old_space_size'];

@@ -3,10 +3,6 @@
 
 import { IS_SAMPLING } from './scale.js';
 
-const LESS_INLINING = ['--max-inlined-bytecode-size-cumulative=100'];
-/** Node refuses unknown flags, and this one is gone after version 20. */
-const LATER_OPTIMIZING = process.version.startsWith('v20.') ? ['--interrupt-budget=300000'] : [];
-
 export const JIT_FLAGS: readonly string[] = IS_SAMPLING
-  ? [...LESS_INLINING, ...LATER_OPTIMIZING]
+  ? ['--max-inlined-bytecode-size-cumulative=100']
   : [];

@@ -49,7 +49,7 @@ export class PolicyClient {
     this.#socket.setNoDelay(true);
     this.#socket.on('data', (text) => {
       this.#received += String(text);
-      for (let end = this.#received.indexOf('\n\n'); end !== -1; ) {
+      for (let end = this.#received.indexOf('\n\n'); end !== -1;) {
         this.#waiting.shift()?.(this.#received.slice(0, end));
         this.#received = this.#received.slice(end + 2);
         end = this.#received.indexOf('\n\n');

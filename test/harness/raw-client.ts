@@ -25,7 +25,7 @@ export class RawClient {
   constructor(to: number | Socket) {
     this.socket =
       typeof to === 'number' ? connect({ port: to, host: '127.0.0.1', noDelay: true }) : to;
-    this.socket.on('data', (chunk) => {
+    this.socket.on('data', (chunk: Buffer) => {
       this.#received += chunk.latin1Slice();
       this.#wake();
     });

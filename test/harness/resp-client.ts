@@ -48,7 +48,7 @@ export class RespClient {
       returnError: (error: Error) => this.#answer(new ServerError(error.message)),
       returnFatalError: (error: Error) => this.#break(error),
     });
-    socket.on('data', (chunk) => parser.execute(chunk));
+    socket.on('data', (chunk: Buffer) => parser.execute(chunk));
     socket.on('error', (error) => this.#break(error));
     socket.on('close', () => this.#break(new NoAnswer('connection closed')));
   }

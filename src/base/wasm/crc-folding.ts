@@ -42,7 +42,7 @@ export function crcFolder(exponents: readonly number[]): CrcFolder | null {
   const view = new DataView(kernel.memory.buffer);
   return (bytes, stateLow, stateHigh) => {
     let filled = 0;
-    for (let at = 0; at < bytes.length; ) {
+    for (let at = 0; at < bytes.length;) {
       const count = Math.min(WINDOW_BYTES - filled, bytes.length - at);
       window.set(new Uint8Array(bytes.buffer, bytes.byteOffset + at, count), filled);
       if (at === 0) {

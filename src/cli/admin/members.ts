@@ -103,7 +103,7 @@ async function addPeer({ session, args, given }: CliCall): Promise<Answer> {
   const role = roleOption(given);
   const answer = formatReply(await session.ask(['RAFT.ADDPEER', ...args, ...role]));
   if (given.wait !== true) return answer;
-  for (let before = ''; ; ) {
+  for (let before = ''; ;) {
     const peers = recordsOf(await session.ask(['RAFT.LISTPEERS']));
     const peer = peers.find(({ id }) => id === args[0]);
     if (peer === undefined) throw new CliError(`${args[0]} is no longer a member`);

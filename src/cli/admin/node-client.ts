@@ -71,6 +71,7 @@ export class NodeClient {
       connectTimeout: connectMs,
       // INFO would wait for a member that is catching up.
       enableReadyCheck: false,
+      maintNotifications: 'disabled',
       retryStrategy: () => null,
       maxRetriesPerRequest: 0,
       enableOfflineQueue: false,

@@ -62,7 +62,7 @@ function proxyHeader({ localAddress = '', remoteAddress, localPort, remotePort }
 
 /** Resolves with the last line of the reply, in printable characters. */
 async function readReply(chunks: AsyncIterator<Buffer>): Promise<string> {
-  for (let text = ''; text.length < REPLY_BYTES_MAX; ) {
+  for (let text = ''; text.length < REPLY_BYTES_MAX;) {
     const chunk = await chunks.next();
     if (chunk.done) throw new Error('the server closed the connection');
     text += chunk.value.toString('latin1');

@@ -187,7 +187,7 @@ export class LiveImport {
   }
 
   async #replicate(mayCutOver: () => boolean): Promise<void> {
-    for (let checkedAt = 0; ; ) {
+    for (let checkedAt = 0; ;) {
       await this.#applyNextBatch();
       const now = Date.now();
       if (now - checkedAt < LAG_CHECK_MS) continue;

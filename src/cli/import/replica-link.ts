@@ -118,7 +118,7 @@ export class ReplicaLink {
   }
 
   async *#readExactly(size: number): AsyncGenerator<Buffer> {
-    for (let left = size; left > 0; ) {
+    for (let left = size; left > 0;) {
       const chunk = await this.next();
       const part = chunk.subarray(0, left);
       this.#unreadBytes = chunk.subarray(part.length);
@@ -129,7 +129,7 @@ export class ReplicaLink {
 
   /** A diskless transfer ends with a random marker, which may span two chunks. */
   async *#readUntil(marker: string): AsyncGenerator<Buffer> {
-    for (let tail = EMPTY; ; ) {
+    for (let tail = EMPTY; ;) {
       const bytes = Buffer.concat([tail, await this.next()]);
       const end = bytes.indexOf(marker, 0, 'latin1');
       if (end >= 0) {

@@ -43,7 +43,7 @@ export class Spool {
       this.#writeOffset = 0;
       await this.#file.truncate(0);
     }
-    for (let at = 0; at < chunk.length; ) {
+    for (let at = 0; at < chunk.length;) {
       const rest = [at, chunk.length - at, this.#writeOffset + at] as const;
       const { bytesWritten } = await this.#file.write(chunk, ...rest).catch((error: Error) => {
         throw tempFileError(this.#path, error);

@@ -212,7 +212,7 @@ class KeyRestore {
 
   async #copyKeys(database: Database, keys: readonly string[]): Promise<void> {
     const { index: db } = database;
-    for (let done = 0; done < keys.length; ) {
+    for (let done = 0; done < keys.length;) {
       const now = Date.now();
       database.deleteExpired(now, Number.MAX_SAFE_INTEGER);
       const batch: RestoredKey[] = [];

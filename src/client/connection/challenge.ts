@@ -17,6 +17,9 @@ import { remoteAddressOf } from '../../platform/net.js';
 import { TIMES } from '../calls/times.js';
 import type { StoreHost } from './store-url.js';
 
+/** The options that Helios gives ioredis. It uses no named TLS profile. */
+type DialOptions = Partial<StoreHost> & { readonly tls?: ConnectionOptions };
+
 const ANSWER_BYTES_MAX = 16_384;
 const ERROR_LENGTH_MAX = 120;
 
@@ -88,11 +91,11 @@ export function challengingConnector(
   expectedCluster: () => string | undefined = () => undefined,
 ): NonNullable<RedisOptions['Connector']> {
   return class extends AbstractConnector {
-    readonly #options: RedisOptions;
+    readonly #options: DialOptions;
 
     constructor(options: unknown) {
       super(TIMES.disconnect);
-      this.#options = options as RedisOptions;
+      this.#options = options as DialOptions;
     }
 
     override disconnect(): void {

@@ -250,6 +250,8 @@ export class StoreClients {
       maxRetriesPerRequest: 0,
       enableOfflineQueue: false,
       autoResendUnfulfilledCommands: false,
+      // A handoff would override the choice of hosts, and a notification the timeouts.
+      maintNotifications: 'disabled',
       maxLoadingRetryTime: TIMES.retryMax,
       keepAlive: TIMES.keepAlive,
     };

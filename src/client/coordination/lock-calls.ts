@@ -13,8 +13,7 @@ export interface LockClaim {
 }
 
 export type LockReply =
-  | { readonly token: string }
-  | { readonly waitersAhead: number; readonly ticket: string };
+  { readonly token: string } | { readonly waitersAhead: number; readonly ticket: string };
 
 export class LockCalls {
   readonly #store: JobStore;

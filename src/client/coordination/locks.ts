@@ -183,7 +183,7 @@ export class Locks {
     const leftMs = (): number => (wait === null ? 0 : wait.deadline - clock.monotonic());
     const key = this.#calls.lockKey(claim.resource);
     let ticket = '';
-    for (let lateGrants = 0; !wait?.signal?.aborted; ) {
+    for (let lateGrants = 0; !wait?.signal?.aborted;) {
       const until = clock.monotonic() + ms;
       const reply = await this.#calls.acquire(claim, ms, wait !== null, ticket);
       if ('waitersAhead' in reply) {

@@ -11,12 +11,7 @@ export type NodeState = 'initializing' | 'joining' | 'active' | 'draining' | 'ma
  * - `split-brain`: this node cannot reach the store, so its view is stale.
  */
 export type ClusterState =
-  | 'forming'
-  | 'healthy'
-  | 'rebalancing'
-  | 'degraded'
-  | 'failed'
-  | 'split-brain';
+  'forming' | 'healthy' | 'rebalancing' | 'degraded' | 'failed' | 'split-brain';
 
 export type Facts = Readonly<Record<string, unknown>>;
 

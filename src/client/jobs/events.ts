@@ -3,7 +3,6 @@
 // the store is back after an outage.
 
 import { EventEmitter } from 'node:events';
-import { anySignal } from '../../base/any-signal.js';
 import { aSignal, requireOptions } from '../../base/options.js';
 import type { Clock } from '../../platform/clock.js';
 import { pause } from '../../platform/deadline.js';
@@ -92,7 +91,7 @@ export class JobEvents<Result = unknown> extends EventEmitter<EventMap<Result>> 
   read(options: ReadOptions = {}): AsyncGenerator<JobEvent<Result>, void, void> {
     requireOptions('E_JOB', 'read(options)', options, { signal: aSignal });
     const { signal } = options;
-    const stop = anySignal([
+    const stop = AbortSignal.any([
       this.#closeController.signal,
       ...(signal === undefined ? [] : [signal]),
     ]);

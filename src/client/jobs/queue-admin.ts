@@ -232,7 +232,7 @@ export class QueueAdmin<Payload = unknown> extends QueueView<Payload> {
     jobs?: readonly Journaled[],
   ): Promise<string[]> {
     const removed: string[][] = [];
-    for (let keys = ids.map((id) => this.keys.job(id)); keys.length > 0; ) {
+    for (let keys = ids.map((id) => this.keys.job(id)); keys.length > 0;) {
       const [handled, ...found] = (await this.#steps.run(remove, args, keys, jobs)).split(' ');
       removed.push(found);
       keys = keys.slice(Number(handled));

@@ -107,7 +107,7 @@ export async function loadData(
 ): Promise<(StoredData | null)[]> {
   const texts = states.map((state) => state?.data ?? null);
   const large = [...states.keys()].filter((at) => states[at]?.data === null);
-  for (let next = 0; next < large.length; ) {
+  for (let next = 0; next < large.length;) {
     const wanted: number[] = [];
     for (let bytes = 0; next < large.length && bytes < MGET_BYTES_MAX; next += 1) {
       wanted.push(large[next]!);

@@ -62,7 +62,7 @@ async function idsInState({ admin }: JobQueue, place: JobState, offset: number):
 
 async function idsInAnyState({ admin }: JobQueue, cursor: string): Promise<IdPage> {
   const ids: string[] = [];
-  for (let next = cursor; ; ) {
+  for (let next = cursor; ;) {
     const page = await admin.scan(next);
     ids.push(...page.jobs.map(({ id }) => id));
     next = page.next;

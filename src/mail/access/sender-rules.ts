@@ -1,13 +1,13 @@
 // Restricts the envelope senders and From addresses that each user may use (smtp.auth.senders).
 // Without rules, any address is allowed.
 
-import parseAddresses from 'nodemailer/lib/addressparser';
 import { type Kind, kind } from '../../config/kinds.js';
 import { InvalidValue, quoted } from '../../config/problem.js';
 import { domainOf, parseDomainEntry } from '../address/domains.js';
 import { readPath } from '../address/path.js';
 import { tagPrefixes } from '../address/tags.js';
-import { spellOutAt, visibleMailboxes } from '../message/visible-mailboxes.js';
+import { parseAuthors } from '../message/authors.js';
+import { visibleMailboxes } from '../message/visible-mailboxes.js';
 import { SmtpReply } from '../smtp-reply.js';
 
 export interface SenderRule {
@@ -97,8 +97,7 @@ function authorsIn(field: string): string[] {
 
 /** An entry without an address appears with its name, without any `@`, so that no user owns it. */
 function parsedAuthorsIn(field: string): string[] {
-  const entries = parseAddresses(spellOutAt(field), { flatten: true });
-  return entries.map(({ address, name }) => address || name.replaceAll('@', ' at '));
+  return parseAuthors(field).map(({ address, name }) => address || name.replaceAll('@', ' at '));
 }
 
 /** Addresses are compared case-insensitively, as in Postfix. */

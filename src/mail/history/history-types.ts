@@ -17,18 +17,11 @@ export type MailEventType =
 
 /** What a refusal is about. */
 export type MailEventCause =
-  | 'mailbox'
-  | 'sender'
-  | 'account'
-  | 'client address'
-  | 'content'
-  | 'rate';
+  'mailbox' | 'sender' | 'account' | 'client address' | 'content' | 'rate';
 
 /** `unrecorded`: the recipient left the queue, but no event of that is stored. */
 export type RecipientOutcome =
-  | Exclude<MailEventType, 'accepted' | 'released'>
-  | 'pending'
-  | 'unrecorded';
+  Exclude<MailEventType, 'accepted' | 'released'> | 'pending' | 'unrecorded';
 
 /** What happened to one recipient, as stored. Optional fields are omitted if they are empty. */
 export interface MailEventData {

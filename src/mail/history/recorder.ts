@@ -190,7 +190,7 @@ export class HistoryRecorder {
   async #maintain(): Promise<void> {
     const { settings, log } = this.#options;
     try {
-      for (let hasMore = true; hasMore; ) {
+      for (let hasMore = true; hasMore;) {
         const { historyMaxBytes, historyMaxAgeMs } = settings();
         this.#eventsSinceUpkeep = 0;
         hasMore = await this.#upkeep

@@ -96,7 +96,7 @@ export async function* readPages(
   id: string,
   pageSize: number,
 ): AsyncGenerator<HistoryEntry[]> {
-  for (let last = id; ; ) {
+  for (let last = id; ;) {
     const page = await readAfter(store, key, last, pageSize);
     if (page.length > 0) yield page;
     if (page.length < pageSize) return;

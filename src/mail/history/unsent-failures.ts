@@ -53,7 +53,7 @@ export async function trimBefore(
   const keys = [new QueueLayout(namespace).messages.named('seq'), events, index, state];
   const run = async (...args: string[]) =>
     (await store.script(trim, keys, args)) as [trimmed: string, LaggingWebhook[]] | null;
-  for (let refusal = await run(endId); refusal !== null; ) {
+  for (let refusal = await run(endId); refusal !== null;) {
     const [trimmed, webhooks] = refusal;
     const entries = await readRange(store, events, ['-', `(${endId}`], STEP_EVENTS + 1);
     const stepEndId = entries[STEP_EVENTS]?.id ?? endId;

@@ -69,7 +69,7 @@ export class WebhookRound {
   async sendRetries(due: readonly WebhookRetry[]): Promise<void> {
     const left = [...due];
     const mayContinue = this.#beginStep();
-    for (let failures = 0; left.length > 0 && failures < FAILURES_MAX && mayContinue(); ) {
+    for (let failures = 0; left.length > 0 && failures < FAILURES_MAX && mayContinue();) {
       const batch = left.splice(0, this.#parts.endpoint.concurrency);
       const failed = await this.#resend(batch);
       failures = failed.size === batch.length ? failures + failed.size : 0;
@@ -87,7 +87,7 @@ export class WebhookRound {
     const { id: after = BEFORE_ALL, delayMs = 0 } = this.#progress.unsentRetry ?? {};
     const left = decodeEvents(await store.readUnsent(after, ROUND_EVENTS));
     let reached = after;
-    for (let failures = 0; left.length > 0 && failures < FAILURES_MAX && mayContinue(); ) {
+    for (let failures = 0; left.length > 0 && failures < FAILURES_MAX && mayContinue();) {
       const batch = left.splice(0, endpoint.concurrency);
       const failed = await this.#send(batch.filter((event) => endpoint.wants(event)));
       for (const { id, at } of batch) {

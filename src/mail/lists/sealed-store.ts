@@ -163,7 +163,7 @@ export class SealedStore {
    * had no record.
    */
   async remove(kind: ListKind, name: string): Promise<boolean> {
-    for (let hadRecord = false; ; ) {
+    for (let hadRecord = false; ;) {
       const sealed = await this.#get(`${kind}:${name}`);
       hadRecord ||= sealed !== '';
       if (await this.removeIfEqual(kind, name, sealed)) return hadRecord;

@@ -229,7 +229,7 @@ export class SuppressionStore {
     const [start, end] = rangeOf(find);
     // The cursor of another search must not widen the range.
     const isResumed = cursor !== '' && `[${cursor}\n` > start;
-    for (let from = isResumed ? `[${cursor}\n` : start; ; ) {
+    for (let from = isResumed ? `[${cursor}\n` : start; ;) {
       const page = await this.#range(from, end, ENTRIES_PER_READ);
       yield page;
       if (page.length < ENTRIES_PER_READ) return;

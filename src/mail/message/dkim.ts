@@ -4,11 +4,11 @@
 
 import { createHash, type KeyObject, sign } from 'node:crypto';
 import { finished } from 'node:stream/promises';
-import parseAddresses from 'nodemailer/lib/addressparser';
 import RelaxedBody from 'nodemailer/lib/dkim/relaxed-body';
 import signer from 'nodemailer/lib/dkim/sign';
 import { domainOf } from '../address/domains.js';
 import { SmtpReply } from '../smtp-reply.js';
+import { parseAuthors } from './authors.js';
 import { feedbackFields, type IdentifiedMessage, NO_FEEDBACK } from './feedback-fields.js';
 import { headerOf } from './message-head.js';
 import type { ReportTokens } from './report-token.js';
@@ -90,7 +90,7 @@ export class DkimKeys {
       const line = lines.findLast(({ key }) => key === name)?.line;
       return line && Buffer.from(line.slice(line.indexOf(':') + 1), 'latin1').toString();
     };
-    const [author] = parseAddresses(field('from') ?? '', { flatten: true });
+    const [author] = parseAuthors(field('from') ?? '');
     const authorDomain = domainOf(author?.address ?? '');
     const keys = this.#find(authorDomain) ?? [];
     if (keys === 'unavailable')

@@ -86,7 +86,7 @@ export class HeaderEditor {
       this.#partialLine.length === 0 ? chunk : Buffer.concat([this.#partialLine, chunk]);
     this.#partialLine = EMPTY;
     const kept: Buffer[] = [];
-    for (let from = 0; from < bytes.length; ) {
+    for (let from = 0; from < bytes.length;) {
       const lf = bytes.indexOf(LF, from);
       const line = bytes.subarray(from, lf < 0 ? undefined : lf + 1);
       if (lf < 0 && !this.#isMidLine && line.length < NAME_BYTES_MAX) {

@@ -46,7 +46,7 @@ export class LineEndNormalizer {
 export function findBareLineEnd(bytes: Buffer): string | null {
   const { length } = bytes;
   const words = new DataView(bytes.buffer, bytes.byteOffset, length);
-  for (let at = wellFormedPrefix(bytes); at < length; ) {
+  for (let at = wellFormedPrefix(bytes); at < length;) {
     // Skipping eight bytes at a time is several times faster than calling indexOf() for each line.
     for (; at + 8 <= length; at += 8) {
       const found = lowBytesIn(words.getInt32(at, true)) | lowBytesIn(words.getInt32(at + 4, true));

@@ -17,7 +17,7 @@ export class LineFolder {
   add(chunk: Buffer): Buffer {
     const parts: Buffer[] = [];
     let done = 0;
-    for (let from = 0; from < chunk.length; ) {
+    for (let from = 0; from < chunk.length;) {
       if (!this.#inHeader && this.#lineBytes === 0) from = skipShortLines(chunk, from);
       const lf = chunk.indexOf(LF, from);
       const next = lf < 0 ? chunk.length : lf + 1;
@@ -46,7 +46,7 @@ export class LineFolder {
 
 /** From the start of a line, finds the first line that is incomplete or may be too long. */
 function skipShortLines(bytes: Buffer, start: number): number {
-  for (let from = start; ; ) {
+  for (let from = start; ;) {
     const lf = bytes.lastIndexOf(LF, from + LINE_BYTES_MAX);
     if (lf < from) return from;
     from = lf + 1;

@@ -62,7 +62,7 @@ export class ClientConnection {
   /** Reads a line without its terminator; null at EOF. Rejects with SessionClosedError. */
   async line(): Promise<string | null> {
     const deadline = this.#clock.monotonic() + this.#idleTimeoutMs;
-    for (let from = 0; ; ) {
+    for (let from = 0; ;) {
       const end = this.#unreadInput.indexOf(LF, from);
       if ((end < 0 ? this.#unreadInput.length : end) > LINE_BYTES_MAX) {
         throw new SessionClosedError('5.5.2 The line is too long');

@@ -171,7 +171,7 @@ export class ClientSession {
     const { client, conversation, maxMessageBytes, isCrowded, clock } = this.#options;
     const end = new DataEndScanner();
     const begin = clock.monotonic();
-    for (let size = 0; ; ) {
+    for (let size = 0; ;) {
       const bytes = await client.bytes();
       if (bytes === null) return null;
       size += bytes.length;

@@ -184,7 +184,7 @@ export class Conversation {
     const deadline = clock.monotonic() + waitTimeoutMs;
     const tried = new Set<ProxyNode>();
     const usual = await affinity.nodeOf(address);
-    for (let reason = 'no node is up'; ; ) {
+    for (let reason = 'no node is up'; ;) {
       if (this.#isClosed) throw new ClientGoneError();
       const node = pool.choose(address, tried, usual);
       if (node !== null) {

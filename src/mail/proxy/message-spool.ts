@@ -33,7 +33,7 @@ export class MessageSpool {
       yield* this.#chunks;
       return;
     }
-    for (let at = 0; at < this.#size; ) {
+    for (let at = 0; at < this.#size;) {
       const buffer = Buffer.allocUnsafe(READ_CHUNK_BYTES);
       const { bytesRead } = await this.#file.read(buffer, 0, READ_CHUNK_BYTES, at);
       if (bytesRead === 0) throw new Error('the spool file of the message is truncated');

@@ -138,7 +138,7 @@ export class FigureRecorder {
   /** Repeats a record that another node has changed. One of the nodes wins each such race. */
   async #saveTaken(): Promise<void> {
     for (let round = 0; round < ROUNDS_MAX && this.#taken.size > 0; round += 1) {
-      for (const changes = [...this.#taken]; changes.length > 0; ) {
+      for (const changes = [...this.#taken]; changes.length > 0;) {
         const batch = changes.splice(0, RECORDS_PER_CALL);
         const conflicts = await this.#saveBatch(batch);
         for (const [name] of batch) if (!conflicts.includes(name)) this.#taken.delete(name);

@@ -189,7 +189,7 @@ export class KeptMail {
   async sweep(): Promise<void> {
     if ((await this.bytes()) === 0) return;
     const startedAt = this.#clock.monotonic();
-    for (let hasMore = true; hasMore; ) {
+    for (let hasMore = true; hasMore;) {
       // Reviews that become due during this sweep are left to the next one.
       const elapsedMs = Math.floor(this.#clock.monotonic() - startedAt);
       hasMore = (await this.#run(reviewKept, { elapsedMs })) === '1';
@@ -216,7 +216,7 @@ export class KeptMail {
     candidates: readonly string[],
     bound: { readonly maxBytes: number; readonly mayLose: boolean },
   ): AsyncGenerator<string[]> {
-    for (let at = 0; at < candidates.length; ) {
+    for (let at = 0; at < candidates.length;) {
       const ids = candidates.slice(at, at + LUA_CONSTANTS.BATCH_SIZE);
       const [handled, ...dropped] = (await this.#run(dropKept, { ids, ...bound }))
         .trim()

@@ -446,7 +446,7 @@ export class QueueControl {
         yield await admin.outlines(ids.slice(at, at + IDS_PER_PAGE));
       return;
     }
-    for (let hasMore = true; hasMore; ) {
+    for (let hasMore = true; hasMore;) {
       const { jobs, next } = await admin.scan(scan.cursor);
       yield jobs;
       hasMore = scan.advance(next, jobs.length);

@@ -19,8 +19,7 @@ export interface Complaint {
 }
 
 export type ComplaintMatch =
-  | { readonly is: 'matched'; readonly complaints: readonly Complaint[] }
-  | ReportMismatch;
+  { readonly is: 'matched'; readonly complaints: readonly Complaint[] } | ReportMismatch;
 
 /** Only these say that the recipient wants no more mail. */
 const OBJECTIONS: readonly FeedbackType[] = ['abuse', 'opt-out'];

@@ -24,8 +24,7 @@ export type ReportMismatch =
   { readonly is: 'early' } | { readonly is: 'unmatched'; readonly reason: string };
 
 export type ReportMatch =
-  | { readonly is: 'matched'; readonly failures: readonly LateFailure[] }
-  | ReportMismatch;
+  { readonly is: 'matched'; readonly failures: readonly LateFailure[] } | ReportMismatch;
 
 interface QuotedTransaction {
   readonly is: 'found';

@@ -219,7 +219,7 @@ async function* splitIntoParts(
   for await (const chunk of chunks) {
     total += chunk.length;
     if (total > bytes) break;
-    for (let at = 0; at < chunk.length; ) {
+    for (let at = 0; at < chunk.length;) {
       if (length === partBytes) {
         yield payload();
         md5 = createHash('md5');

@@ -152,7 +152,7 @@ async function* decrypt(
 
 async function* chunksOf(file: FileToRead): AsyncGenerator<Uint8Array> {
   const room = Buffer.allocUnsafeSlow(Math.min(READ_BYTES, file.size));
-  for (let at = 0; at < file.size; ) {
+  for (let at = 0; at < file.size;) {
     const length = await file.read(at, room);
     if (length === 0) return;
     yield room.subarray(0, length);

@@ -68,7 +68,7 @@ function importHostOf({ imports }: CommandContext): ImportHost {
 /** Each command is preceded by its database and its argument count. */
 function parseCommands(words: readonly string[]): readonly ImportedCommand[] {
   const commands: ImportedCommand[] = [];
-  for (let at = 0; at < words.length; ) {
+  for (let at = 0; at < words.length;) {
     const db = integer(words[at]!);
     const count = integer(words[at + 1] ?? '');
     const args = words.slice(at + 2, at + 2 + count);

@@ -19,7 +19,7 @@ export function* optionsOf(
   from: number,
   counts: OperandCounts,
 ): Iterable<CommandOption> {
-  for (let at = from; at < args.length; ) {
+  for (let at = from; at < args.length;) {
     const word = args[at++]!.toLowerCase();
     yield { word, operandAt: at };
     at += counts.get(word) ?? 0;

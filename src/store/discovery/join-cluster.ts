@@ -28,6 +28,7 @@ export async function joinThrough(
     connectionName: 'helios-discovery',
     commandTimeout: REPLY_TIMEOUT_MS,
     enableReadyCheck: false,
+    maintNotifications: 'disabled',
     retryStrategy: () => null,
   });
   let cause: unknown;

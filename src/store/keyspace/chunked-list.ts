@@ -72,7 +72,7 @@ export class ChunkedList extends RowStore {
 
   /** Appends the elements of a listpack. */
   appendAll(pack: Listpack): void {
-    for (let at = pack.first; at < pack.end; ) {
+    for (let at = pack.first; at < pack.end;) {
       const last = this.blocks.length - 1;
       const number = fillOf(this.blocks[last]!) >= 1 ? this.extend('tail') : last;
       const block = this.beginEdit(number);

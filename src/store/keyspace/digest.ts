@@ -258,8 +258,7 @@ function absorbPacked(value: PackableValue): void {
   const { packed } = value;
   if (value instanceof ListValue) {
     absorbWord(value.length);
-    for (let at = value.packed!.first; at < value.packed!.end; )
-      at = absorbEntry(value.packed!, at);
+    for (let at = value.packed!.first; at < value.packed!.end;) at = absorbEntry(value.packed!, at);
     return;
   }
   const outer = beginSum();
@@ -391,7 +390,7 @@ function addToSum(): void {
 
 /** Adds the elements of a listpack without making strings of them. */
 function addEntries(pack: Listpack, type: 'set' | 'hash' | 'zset'): void {
-  for (let at = pack.first; at < pack.end; ) {
+  for (let at = pack.first; at < pack.end;) {
     beginHash(0, 0);
     at = absorbEntry(pack, at);
     if (type === 'hash') {

@@ -294,7 +294,7 @@ export class HashValue extends MutableValue {
     const pack = this.#listpack;
     if (pack === null) return this.#table!.toArray(fields, values);
     const items: string[] = [];
-    for (let at = pack.first; at < pack.end; ) {
+    for (let at = pack.first; at < pack.end;) {
       if (fields) items.push(pack.text(at));
       at = pack.next(at);
       if (values) items.push(pack.text(at));

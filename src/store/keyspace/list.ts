@@ -311,7 +311,7 @@ function removeFromPack(pack: Listpack, value: string, limit: number, fromTail: 
     return removed;
   }
   if (pack.find(value, pack.first, 1) < 0) return 0;
-  for (let end = pack.end; end > pack.first && removed < limit; ) {
+  for (let end = pack.end; end > pack.first && removed < limit;) {
     const at = pack.previous(end);
     if (pack.isSame(at)) {
       pack.remove(at, end, 1);

@@ -383,7 +383,7 @@ export class StreamValue extends MutableValue {
       const node = this.#nodes[number];
       if (node === undefined) return;
       const isWhole = number < last || next === null || isBefore(this.lastId, next);
-      for (let at = isWhole ? node.end : node.seek(next); at > node.first; ) {
+      for (let at = isWhole ? node.end : node.seek(next); at > node.first;) {
         at = node.before(at);
         if (!node.isDeleted(at)) yield { number, node, at };
       }

@@ -169,7 +169,7 @@ export class PayloadReader {
     const { buffer, byteOffset } = this.#commands.payload;
     if (payload.buffer !== buffer || payload.byteOffset !== byteOffset) return null;
     let last: readonly string[] | null = null;
-    for (let at = 0; at < this.#commands.at; ) {
+    for (let at = 0; at < this.#commands.at;) {
       const { args, end } = nextCommand(this.#commands.payload, at);
       last = args;
       at = end;

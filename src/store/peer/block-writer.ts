@@ -90,7 +90,7 @@ export class BlockWriter {
 
   #takeBlock(): Uint8Array {
     const parts: Uint8Array[] = [];
-    for (let room = BLOCK_BYTES_MAX; room > 0 && this.#queue.length > 0; ) {
+    for (let room = BLOCK_BYTES_MAX; room > 0 && this.#queue.length > 0;) {
       const first = this.#queue.peek()!;
       const part = first.subarray(this.#headOffset, this.#headOffset + room);
       parts.push(part);

@@ -157,7 +157,7 @@ export async function replayAof(
   sink: CommandSink,
 ): Promise<{ commands: number; cutBytes: number }> {
   const reader = new AofReader(path, offset, sink);
-  for (let at = offset; at < file.size; ) {
+  for (let at = offset; at < file.size;) {
     const chunk = await readBytes(file, at, Math.min(CHUNK_BYTES, file.size - at));
     if (chunk.length === 0) break;
     reader.push(chunk);

@@ -8,7 +8,7 @@ export function* piecesOf(
   let piece: Uint8Array[] = [];
   let room = size();
   for (const buffer of buffers) {
-    for (let at = 0; at < buffer.length; ) {
+    for (let at = 0; at < buffer.length;) {
       const part = buffer.subarray(at, at + room);
       piece.push(part);
       at += part.length;

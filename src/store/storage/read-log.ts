@@ -37,8 +37,7 @@ export interface TornWrite {
 }
 
 export type RecordBatches =
-  | AsyncIterable<readonly LoggedRecord[]>
-  | Iterable<readonly LoggedRecord[]>;
+  AsyncIterable<readonly LoggedRecord[]> | Iterable<readonly LoggedRecord[]>;
 
 /** The records after the snapshot, without gaps. */
 export interface StreamedLog {

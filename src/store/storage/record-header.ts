@@ -23,7 +23,7 @@ export class HeaderReader {
     this.failed = false;
     const wrong = this.#checkPrefix(prefix);
     if (wrong !== '') return wrong;
-    for (let line = offset; ; ) {
+    for (let line = offset; ;) {
       const lf = buffer.indexOf(LF, line);
       if (lf < 0) return this.#checkPartialLine(line);
       if (lf - line >= LINE_BYTES_MAX) return 'a header line is too long';

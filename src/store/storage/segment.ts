@@ -116,7 +116,7 @@ export class LogAssembler {
 
   #scanWindow({ path, format, isLast, found }: ScanCursor, window: SegmentWindow): void {
     const { bytes, offset, endsFile } = window;
-    for (let at = found.end - offset; at < bytes.length; ) {
+    for (let at = found.end - offset; at < bytes.length;) {
       const decoded = decodeRecord(bytes, at, format);
       if (decoded === 'incomplete' || !('record' in decoded)) {
         // A later window completes the record, or shows whether zeros reach the end of the file.

@@ -66,7 +66,7 @@ export class Inbox {
   async next({ timeoutMs = 10_000, ...query }: MailQuery): Promise<EncodedMail> {
     const deadline = performance.now() + timeoutMs;
     const entries = this.#entries;
-    for (let isLate = false; !isLate; ) {
+    for (let isLate = false; !isLate;) {
       const { settled, later, awaited } = await this.#inOrder();
       // A wait that an earlier test left behind must not take the mail of the next test.
       if (entries !== this.#entries)

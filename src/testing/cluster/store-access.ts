@@ -80,7 +80,7 @@ export async function withClient<T>(
   const socket = connect({ host: HOST, port, noDelay: true });
   const pipeline = new RespPipeline((bytes) => socket.write(bytes));
   socket.setTimeout(COMMAND_TIMEOUT_MS, () => socket.destroy(new Error('the store is silent')));
-  socket.on('data', (chunk) => pipeline.receive(chunk));
+  socket.on('data', (chunk: Buffer) => pipeline.receive(chunk));
   socket.on('error', (error) => pipeline.end(error));
   socket.on('close', () => pipeline.end(new Error('the store has closed the connection')));
   try {

@@ -27,7 +27,9 @@ export class SupervisorLink {
       resourceLimits: { maxYoungGenerationSizeMb: 2 },
     });
     this.#thread.on('message', (text: string) => this.#settle(JSON.parse(text)));
-    this.#thread.on('error', (error) => this.#close(`the supervisor crashed: ${error.stack}`));
+    this.#thread.on('error', (error: Error) =>
+      this.#close(`the supervisor crashed: ${error.stack}`),
+    );
     this.#thread.on('exit', () => this.#close('the cluster is stopped'));
   }
 

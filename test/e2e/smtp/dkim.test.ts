@@ -125,6 +125,8 @@ it.each([
   ['a message with folded lines', LONG_FROM, `${'<td>text</td> '.repeat(4_000)}\r\n`, 'valid'],
   ['a message from a subdomain', 'From: "b@c.test, x"\r\n <ann@b.a.test>', '', 'valid'],
   ['a message from cron', 'From: root (Cron Daemon)', 'done\r\n', 'valid'],
+  ['a message with an unquoted @ in the name', 'From: b@c.test <ann@a.test>', '', 'valid'],
+  ['a message with text after the address', 'From: Ann <ann@a.test> via app', '', 'valid'],
   ['no message from another domain', 'From: "ann@a.test" <b@c.test>', 'hello\r\n', 'none'],
 ])('signs %s', async (_, from, body, expected) => {
   const count = sink.received.length;

@@ -134,7 +134,7 @@ export class FaultyLink {
     };
     const parser = new Parser({ returnBuffers: true, returnReply: onCall, returnError() {} });
     this.#clients.add(client);
-    client.on('data', (chunk) => parser.execute(chunk));
+    client.on('data', (chunk: Buffer) => parser.execute(chunk));
     client.on('close', () => {
       this.#clients.delete(client);
       if (!isBroken) store.destroy();

@@ -5,8 +5,8 @@ import { spawn } from 'node:child_process';
 import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { get } from 'node:https';
 import { join } from 'node:path';
-import { connect as connectTls, type TLSSocket } from 'node:tls';
-import { Redis, type RedisOptions } from 'ioredis';
+import { type ConnectionOptions, connect as connectTls, type TLSSocket } from 'node:tls';
+import { Redis } from 'ioredis';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
 import { type Certificate, certificate } from '../../harness/certificates.js';
 import { type Daemon, startAlone } from '../../harness/daemon.js';
@@ -57,7 +57,7 @@ async function start(...flags: string[]): Promise<void> {
 
 const pem = (file: string): string => readFileSync(file, 'utf8');
 
-function options(own: Certificate | null = null): NonNullable<RedisOptions['tls']> {
+function options(own: Certificate | null = null): ConnectionOptions {
   const certificates = own === null ? {} : { cert: pem(own.cert), key: pem(own.key) };
   return { ca: pem(authority.cert), ...certificates };
 }

@@ -5,6 +5,7 @@ import { spawn } from 'node:child_process';
 import { rmSync, writeFileSync } from 'node:fs';
 import { createConnection } from 'node:net';
 import { join } from 'node:path';
+import { Redis } from 'ioredis';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { Cluster } from '../../harness/cluster.js';
 import type { Daemon } from '../../harness/daemon.js';
@@ -81,6 +82,17 @@ describe.skipIf(!hasPrograms('haproxy'))('a planned stop behind HAProxy', () => 
     for (const count of received) expect(count).toBeGreaterThan(0);
     const left = Number(await ask(cluster.others(leader)[0]!.port, 'LLEN jobs'));
     expect(received[0]! + received[1]! + left).toBe(JOBS);
+  });
+
+  it('leaves ioredis at the address of the balancer', async () => {
+    const { cluster, leader, port } = await startBehindBalancer([]);
+    const redis = new Redis(port, '127.0.0.1').on('error', () => {});
+    onTestFinished(() => redis.disconnect());
+    expect(await redis.incr('count')).toBe(1);
+    await leader.end('SIGTERM');
+    await cluster.leader();
+    expect(await redis.incr('count')).toBe(2);
+    expect(redis.stream.remotePort).toBe(port);
   });
 
   it('loses no job whose commit outlasts the health checks', async () => {

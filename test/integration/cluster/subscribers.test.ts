@@ -40,7 +40,7 @@ class Subscriber {
   constructor(port: number, stream: Stream) {
     this.#stream = stream;
     const socket = connect({ port, host: '127.0.0.1' });
-    socket.on('data', (chunk) => this.#received(chunk.latin1Slice()));
+    socket.on('data', (chunk: Buffer) => this.#received(chunk.latin1Slice()));
     socket.on('error', () => {});
     socket.on('close', () => {
       this.closed = true;

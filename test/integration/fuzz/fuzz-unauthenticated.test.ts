@@ -71,7 +71,7 @@ async function clientHello(): Promise<Buffer> {
   const port = await freePort();
   return new Promise((resolve) => {
     const server = createServer((socket) => {
-      socket.once('data', (bytes) => {
+      socket.once('data', (bytes: Buffer) => {
         resolve(bytes);
         socket.destroy();
         server.close();

@@ -95,7 +95,7 @@ class Wiretap {
       [far, near],
     ] as const) {
       from.on('error', () => {});
-      from.on('data', (chunk) => {
+      from.on('data', (chunk: Buffer) => {
         this.heard += chunk.latin1Slice();
         into.write(chunk);
       });

@@ -4,7 +4,7 @@ import { once } from 'node:events';
 import { readFileSync, rmSync } from 'node:fs';
 import { connect } from 'node:http2';
 import { credentials, status } from '@grpc/grpc-js';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterAll, beforeAll, expect, it, onTestFinished, vi } from 'vitest';
 import { formatEndpoint } from '../../../src/config/endpoint.js';
 import { InvalidValue } from '../../../src/config/problem.js';
@@ -73,7 +73,7 @@ it('returns every payload byte for byte', async () => {
   const space = fc.constantFrom('', '\n', '\r\n', '\ufeff', ' \t');
   const json = fc.tuple(space, fc.json(), space).map((parts) => parts.join(''));
   const payloads = fc.oneof(fc.uint8Array(), fc.string(), json).map((each) => Buffer.from(each));
-  const roundTrip = fc.asyncProperty(payloads, async (payload) => {
+  const roundTrip = fc.property(payloads, async (payload) => {
     await client.call('Enqueue', { queue_name: 'bytes', payload, headers: { a: 'ü' } });
     const job = await lease('bytes');
     expect([job.payload, job.headers]).toEqual([payload, { a: 'ü' }]);

@@ -234,7 +234,7 @@ describe('the mail queue API', () => {
     await Promise.all(ids.map((id) => add(id, 'ann@bulk.test')));
     onTestFinished(async () => void (await post(`${path}/delete`, { to: 'bulk.test' })));
     const found: string[] = [];
-    for (let cursor: unknown = '0'; cursor !== undefined; ) {
+    for (let cursor: unknown = '0'; cursor !== undefined;) {
       const query = `to=bulk.test&scan=100&cursor=${cursor}`;
       const page = await get(`${path}?${query}&limit=2000`);
       expect(page.is_partial).toBe(true);

@@ -65,7 +65,7 @@ describe.skipIf(process.platform !== 'linux')('a node with a 512 MB memory limit
         expect(message).toMatch(/^OOM/);
         refused++;
       };
-      for (let sent = 0; refused < 10 * pipeline; ) {
+      for (let sent = 0; refused < 10 * pipeline;) {
         const send = () => client.call(command(sent++)).catch(onError);
         await Promise.all(Array.from({ length: pipeline }, send));
         expect(peakMegabytes(node)).toBeLessThan(LIMIT_MB);

@@ -88,7 +88,7 @@ it('samples the commands of a replica in another shard', async () => {
 
 it('browses and changes keys of another shard', async () => {
   const found: string[] = [];
-  for (let cursor: string | null = '0.'; cursor !== null; ) {
+  for (let cursor: string | null = '0.'; cursor !== null;) {
     const page = (await http(first, 'GET', `/v1/keys?limit=1&cursor=${cursor}`))
       .body as KeySearchPage;
     found.push(...page.keys.map(({ key }) => key));

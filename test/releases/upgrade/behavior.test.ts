@@ -2,7 +2,7 @@
 // here, these run this version at its own feature level. intended-differences.ts lists the
 // exceptions.
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { Rng } from '../../../src/base/rng.js';
 import { dataRows } from '../../../src/store/commands/registry.js';
@@ -172,12 +172,13 @@ describe.skipIf(!hasRelease(PREVIOUS_RELEASE))(
     it.each([2, 3] as const)(
       'gives the same replies to random commands in RESP%i',
       async (protocol) => {
-        const sequences = commandSequences({ newer: false, known: new Set(commandNames()) }).filter(
+        const known = new Set(await commandNames());
+        const sequences = commandSequences({ newer: false, known }).filter(
           (commands) => !commands.flat().some((word) => CLOCK_OR_SEED.test(word)),
         );
         for (const client of clients) await client.speak(protocol);
         for (let seed = 0; seed < tries(120); seed++) {
-          const parts = fc.sample(sequences, { numRuns: 60, seed: 2 * seed + protocol });
+          const parts = await fc.sample(sequences, { numRuns: 60, seed: 2 * seed + protocol });
           await compare([['FLUSHALL'], ...parts.flat()]);
         }
       },

@@ -90,7 +90,7 @@ export class CommitRingRun extends BaseRun {
   async #recover(log: LoneLog, isExhaustive: boolean): Promise<void> {
     if (this.pick(true, false)) log.disk.loseUnsynced();
     let found: Awaited<ReturnType<typeof reopen>> = null;
-    for (let operation = isExhaustive ? 1 : 20 + this.rng.below(40); found === null; ) {
+    for (let operation = isExhaustive ? 1 : 20 + this.rng.below(40); found === null;) {
       log.disk.faultState.operationsUntilCrash = operation;
       found = await reopen(log);
       log.disk.loseUnsynced();

@@ -108,7 +108,7 @@ export class Inode {
     const isLost = (): boolean => style === 'drop' || rng.below(2) === 0;
     for (const [at, old] of this.#oldSectors) if (isLost()) this.#bytes.set(old, at);
     const scatteredEnd = Math.min(this.size, Math.max(this.#framedSize, this.#rewrittenSize));
-    for (let at = this.syncedSize; at < scatteredEnd; ) {
+    for (let at = this.syncedSize; at < scatteredEnd;) {
       const end = Math.min(scatteredEnd, at - (at % SECTOR) + SECTOR);
       if (isLost()) this.#bytes.fill(0, at, end);
       at = end;

@@ -24,7 +24,7 @@ export class LoadClients {
   #join(port: number, request: string): Socket {
     const socket = createConnection({ port, host: '127.0.0.1' }, () => socket.write(request));
     let tail = '';
-    socket.on('data', (chunk) => {
+    socket.on('data', (chunk: Buffer) => {
       if (tail === '' && chunk[0] === ERROR)
         this.error = chunk.toString('latin1').split('\r\n')[0]!;
       tail = (tail + chunk.subarray(-MARK.length).toString('latin1')).slice(-MARK.length);

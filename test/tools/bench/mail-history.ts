@@ -139,6 +139,6 @@ async function fill(store: StoreConnection): Promise<void> {
       0,
       ...events.map(encodeEvent),
     );
-    for (let hasMore = true; hasMore; ) hasMore = await upkeep.index();
+    for (let hasMore = true; hasMore;) hasMore = await upkeep.index();
   }
 }

@@ -54,7 +54,7 @@ async function startCaller(
   });
   const lines = createInterface(child.stdout)[Symbol.asyncIterator]();
   assert.equal((await lines.next()).value, 'begun');
-  return { report: lines.next().then(({ value }): CallerReport => JSON.parse(value)) };
+  return { report: lines.next().then(({ value }): CallerReport => JSON.parse(value!)) };
 }
 
 async function onNewSite<T>(isCluster: boolean, measure: (site: Site) => Promise<T>): Promise<T> {

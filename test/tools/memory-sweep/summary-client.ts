@@ -30,7 +30,7 @@ export class SummaryClient {
 
   constructor(port: number) {
     this.#socket = connect({ port, host: '127.0.0.1', noDelay: true });
-    this.#socket.on('data', (chunk) => this.#parse(chunk));
+    this.#socket.on('data', (chunk: Buffer) => this.#parse(chunk));
     this.#socket.on('error', () => {});
     this.#socket.on('close', () => this.#failWaiting());
   }

@@ -2,7 +2,7 @@
 // whether an acknowledged write was lost or applied twice.
 
 import assert from 'node:assert/strict';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { Redis } from 'ioredis';
 import type { Command } from '../../compat/comparison.js';
 import { commandNames, commandSequences, KEYS, LIBRARY } from '../../compat/mixture.js';
@@ -65,7 +65,7 @@ export class Load {
   /** Uses the commands that this server has. `tag`: a hash tag of one of its slots. */
   static async prepare(client: Redis, seed: number, tag = ''): Promise<Load> {
     await client.call('FUNCTION', 'LOAD', LIBRARY);
-    const names = commandNames();
+    const names = await commandNames();
     const infos = (await client.call('COMMAND', 'INFO', ...names)) as unknown[];
     return new Load(tag, seed, new Set(names.filter((_, at) => infos[at] !== null)));
   }
@@ -74,7 +74,7 @@ export class Load {
   async run(client: Redis): Promise<string> {
     for (;;) {
       const round = ++this.#round;
-      const random = fc.sample(this.#steps, {
+      const random = await fc.sample(this.#steps, {
         numRuns: RANDOM_STEPS,
         seed: this.#seed * 1e6 + round,
       });

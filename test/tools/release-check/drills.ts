@@ -8,7 +8,6 @@ import {
   DEBOOTSTRAP,
   DEBS,
   MAIL_PACKAGES,
-  node,
   OLD_BUILDS,
   pathWith,
   programs,
@@ -242,8 +241,8 @@ function deploymentDrills(): Drill[] {
 function benchmark(name: string, minutes: number): Step {
   return tool(`bench --against ${RELEASES.at(-1)} --only ${name}`, minutes, {
     name: `bench-${name}`,
-    env: `${pathWith('node24')} ${serverOf('valkey-9')}`,
-    needs: [programs('cc'), node(24), VALKEY],
+    env: serverOf('valkey-9'),
+    needs: [programs('cc'), VALKEY],
   });
 }
 

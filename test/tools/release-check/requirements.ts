@@ -20,11 +20,6 @@ export function conda(name: string, packages: string, program?: string): Require
   };
 }
 
-export function node(major: number): Requirement {
-  const { what, command } = conda(`node${major}`, `nodejs=${major}`, 'node');
-  return { what, command: `[[ $(node --version) == v${major}.* ]] || ${command}` };
-}
-
 export function pathWith(...names: string[]): string {
   return `PATH=${names.map((name) => `${CACHE}/${name}/bin:`).join('')}$PATH`;
 }

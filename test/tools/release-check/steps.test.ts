@@ -48,12 +48,6 @@ it('the required steps are estimated at two and a half hours or less', () => {
   expect(required.reduce((sum, { minutes }) => sum + minutes, 0)).toBeLessThanOrEqual(150);
 });
 
-it('the oldest Node that is tested is the oldest that the package supports', () => {
-  const { engines } = JSON.parse(readFileSync('package.json', 'utf8'));
-  const { command } = required.find(({ name }) => name === 'oldest-node')!;
-  expect(command).toContain(`/node${/\d+/.exec(engines.node)![0]}/`);
-});
-
 it('the paths that steps cover exist', () => {
   const paths = new Set(steps.flatMap(({ repeatAfter = [] }) => repeatAfter));
   expect([...paths].filter((path) => !existsSync(path))).toEqual([]);

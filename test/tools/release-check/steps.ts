@@ -1,12 +1,9 @@
 // The steps that every release must pass, in the order in which they run. drills.ts has the others.
 
 import { createHash } from 'node:crypto';
-import { DEBOOTSTRAP, node, OLD_BUILDS, pathWith, ROOT, XFSPROGS } from './requirements.js';
+import { DEBOOTSTRAP, OLD_BUILDS, ROOT, XFSPROGS } from './requirements.js';
 import type { Step } from './step.js';
 import { tool } from './tool-step.js';
-
-const CURRENT_NODE_LTS = 26;
-const OLDEST_NODE = 20;
 
 const EVERYTHING = ['.'];
 /** The source of the store, with the layers that it is built on. */
@@ -37,26 +34,21 @@ export function requiredSteps(seed: number): Step[] {
     // CI comes first, because it installs the Debian packages that later steps use.
     {
       name: 'ci',
-      command: `${pathWith(`node${CURRENT_NODE_LTS}`)} .ci/run`,
+      command: '.ci/run',
       minutes: 37,
-      needs: [ROOT, node(CURRENT_NODE_LTS)],
+      needs: [ROOT],
       skips: CI_SKIPS,
       repeatAfter: EVERYTHING,
     },
     {
       name: 'ci-long',
-      command: `${pathWith(`node${CURRENT_NODE_LTS}`)} .ci/run --long`,
+      command: '.ci/run --long',
       minutes: 17,
-      needs: [ROOT, node(CURRENT_NODE_LTS)],
+      needs: [ROOT],
       skips: CI_SKIPS,
       repeatAfter: EVERYTHING,
     },
-    {
-      name: 'oldest-node',
-      command: `${pathWith(`node${OLDEST_NODE}`)} npm test`,
-      minutes: 8,
-      needs: [node(OLDEST_NODE)],
-    },
+    { name: 'npm-test', command: 'npm test', minutes: 6 },
     { name: 'test-types', command: 'npm run -s check:tests', minutes: 2 },
     tool('package', 6),
     { ...tool('upgrade', 3), repeatAfter: STORE },

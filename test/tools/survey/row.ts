@@ -6,14 +6,7 @@ import type { Site } from './site.js';
 export const GROWTH = 100;
 
 export type Interface =
-  | 'RESP'
-  | 'HTTP'
-  | 'gRPC'
-  | 'library'
-  | 'CLI'
-  | 'dashboard'
-  | 'SMTP'
-  | 'policy';
+  'RESP' | 'HTTP' | 'gRPC' | 'library' | 'CLI' | 'dashboard' | 'SMTP' | 'policy';
 
 /** An amount of data: keys, elements, jobs or events, and their total size. */
 export interface Volume {

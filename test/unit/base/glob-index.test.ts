@@ -1,13 +1,13 @@
 // The index finds the patterns that match, and no others.
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { globMatches } from '../../../src/base/glob.js';
 import { GlobIndex } from '../../../src/base/glob-index.js';
 
 const text = fc.string({ unit: fc.constantFrom('a', 'b', '\\', '*', '?', '[', ']'), maxLength: 5 });
 
-test('the glob index finds the same patterns as a linear search', () => {
+test('the glob index finds the same patterns as a linear search', async () => {
   const lists = [fc.array(text), fc.array(text), fc.array(text)] as const;
   const property = fc.property(...lists, (added, removed, texts) => {
     const index = new GlobIndex<string>();
@@ -25,5 +25,5 @@ test('the glob index finds the same patterns as a linear search', () => {
       expect(found.sort()).toEqual([...left].filter((one) => globMatches(one, each)).sort());
     }
   });
-  fc.assert(property, { numRuns: 300 });
+  await fc.assert(property, { numRuns: 300 });
 });

@@ -1,6 +1,6 @@
 // Conversion between text and numbers.
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import {
   addInt64,
@@ -15,8 +15,8 @@ import {
 import { Rng } from '../../../src/base/rng.js';
 
 describe('integers', () => {
-  it('are parsed from every int64 in canonical form', () => {
-    fc.assert(
+  it('are parsed from every int64 in canonical form', async () => {
+    await fc.assert(
       fc.property(fc.bigInt({ min: -(2n ** 63n), max: 2n ** 63n - 1n }), (value) => {
         const parsed = parseInt64(String(value));
         expect(BigInt(parsed!)).toBe(value);
@@ -50,8 +50,8 @@ describe('integers', () => {
 });
 
 describe('doubles', () => {
-  it('are parsed to the value that was printed', () => {
-    fc.assert(
+  it('are parsed to the value that was printed', async () => {
+    await fc.assert(
       fc.property(fc.double({ noNaN: true }), (value) => {
         expect(parseDouble(formatDouble(value))).toBe(value);
         expect(parseDouble(formatShortest(value))).toBe(value);

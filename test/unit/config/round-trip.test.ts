@@ -4,7 +4,7 @@
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterAll, describe, expect, it } from 'vitest';
 import { stringify } from 'yaml';
 import { parseDuration } from '../../../src/config/duration.js';
@@ -102,12 +102,12 @@ const TESTED_SEPARATELY: readonly Key[] = [
 describe('round trip', () => {
   it.each(sampleOf(keys.filter((key) => !TESTED_SEPARATELY.includes(key))))(
     'preserves %s across all configuration sources',
-    (key) => {
+    async (key) => {
       const row: Setting = atlasSettings[key];
       const spare = key === 'listen' ? '-raft-addr=127.0.0.1:1' : '-listen=127.0.0.1:0';
       const argv = [...(REQUIRED_FLAGS.get(key) ?? []), spare];
       const file = join(directory, `${key}.yaml`);
-      fc.assert(
+      await fc.assert(
         fc.property(validTextsOf(row), (text) => {
           const value = row.kind.parse(text);
           expect(load([...argv, `-${flagOf(row)}=${text}`])[key]).toEqual(value);
@@ -129,9 +129,9 @@ describe('round trip', () => {
     },
   );
 
-  it('preserves the peer list', () => {
+  it('preserves the peer list', async () => {
     const { kind } = atlasSettings.raftPeers;
-    fc.assert(
+    await fc.assert(
       fc.property(validTextsOf(atlasSettings.raftPeers), (text) => {
         const peers = text === '' ? [] : text.split(',');
         expect(kind.parse(text)).toHaveLength(peers.length);

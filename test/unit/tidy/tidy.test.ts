@@ -71,7 +71,7 @@ function cyclesIn(sources: readonly Source[]): string[] {
     }),
   );
   // A file in a cycle imports a remaining file and is imported by one. All others are removed.
-  for (let before = 0; before !== targets.size; ) {
+  for (let before = 0; before !== targets.size;) {
     before = targets.size;
     const imported = new Set([...targets.values()].flat());
     for (const [path, files] of targets) {

@@ -414,7 +414,7 @@ async function migrateBatch(
 ): Promise<void> {
   const text = formatSlots(slots);
   const number = Number(await clients.ask(source, ['GROUPS', 'MOVE', text, to]));
-  for (let hasWarned = false, since = Date.now(); ; ) {
+  for (let hasWarned = false, since = Date.now(); ;) {
     // The migration has succeeded only when the target has confirmed the decision.
     const moves = await clients.migrationsOf(source);
     const move = moves.find((each) => each.to === to && each.slots === text);

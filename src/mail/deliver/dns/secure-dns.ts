@@ -141,7 +141,7 @@ function queryTcp(
     socket.on('close', () =>
       reject(new Error(`${host}: the DNS server has closed the connection`)),
     );
-    socket.on('data', (bytes) => {
+    socket.on('data', (bytes: Buffer) => {
       received = Buffer.concat([received, bytes]);
       if (received.length < 2 || received.length < 2 + received.readUInt16BE()) return;
       const reply = decodeOrNull(received.subarray(2));

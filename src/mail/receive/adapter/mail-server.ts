@@ -7,7 +7,7 @@ import { SMTPConnection, type SMTPConnectionOptions } from 'smtp-server/lib/smtp
 import { readPath } from '../../address/path.js';
 import type { RefusedCommand } from '../refusal-log.js';
 import { probeTokenIn } from '../test-probe.js';
-import { bypassPlainData } from './data-bypass.js';
+import { unescapeAfterBareLf } from './escaped-dots.js';
 import { CLOSED_IN_HANDSHAKE, isTlsError } from './handshake-log.js';
 import { pipelinedRecipients, type TrackedParser, trackCommands } from './pipelined-recipients.js';
 
@@ -93,11 +93,11 @@ class MailConnection extends SMTPConnection {
     super.connectionReady();
   }
 
-  override send(code: number, data?: string | string[] | null, context?: string | false): void {
+  override send(...[code, data, context, onWritten]: Parameters<SMTPConnection['send']>): void {
     const command = this.#command;
     this.#command = null;
     // The library adds the enhanced code to its own replies (RFC 2034).
-    super.send(code, data, ENHANCED_CODE.test(String(data)) ? false : context);
+    super.send(code, data, ENHANCED_CODE.test(String(data)) ? false : context, onWritten);
     if (command === null || code < 400) return;
     // The session has no envelope until the client is greeted.
     if (this.session.envelope === undefined) this._resetSession();
@@ -105,7 +105,7 @@ class MailConnection extends SMTPConnection {
   }
 
   override _createParser() {
-    return trackCommands(bypassPlainData(super._createParser()));
+    return trackCommands(unescapeAfterBareLf(super._createParser()));
   }
 
   override _onError(error: Error): void {

@@ -40,7 +40,7 @@ export function* pipelinedRecipients(
   addressOf: (command: Buffer) => string,
 ): Generator<string> {
   const { chunk } = input;
-  for (let start = input.offset; ; ) {
+  for (let start = input.offset; ;) {
     const end = chunk.indexOf(LF, start);
     if (end < 0) return;
     const command = chunk.subarray(start, chunk[end - 1] === CR ? end - 1 : end);

@@ -52,6 +52,7 @@ export const SERVER_KINDS: OptionKinds<SMTPServerOptions & { after?: AfterCallba
     component: aString,
     disabledCommands: either(strings, aString),
     disableReverseLookup: aBoolean,
+    greetingDelay: aNumber,
     heloResponse: aString,
     hide8BITMIME: aBoolean,
     hideDSN: aBoolean,
@@ -94,6 +95,7 @@ export const SERVER_KINDS: OptionKinds<SMTPServerOptions & { after?: AfterCallba
     ALPNProtocols: anObject,
     ca: stringOrObject,
     cert: stringOrObject,
+    certificateCompression: strings,
     ciphers: aString,
     clientCertEngine: aString,
     crl: stringOrObject,
@@ -113,6 +115,7 @@ export const SERVER_KINDS: OptionKinds<SMTPServerOptions & { after?: AfterCallba
     pskIdentityHint: aString,
     rejectUnauthorized: aBoolean,
     requestCert: aBoolean,
+    requestOCSP: aBoolean,
     secureContext: anObject,
     secureOptions: aNumber,
     secureProtocol: aString,
@@ -124,6 +127,7 @@ export const SERVER_KINDS: OptionKinds<SMTPServerOptions & { after?: AfterCallba
 
     // node:net
     allowHalfOpen: aBoolean,
+    blockList: anObject,
     highWaterMark: aNumber,
     keepAlive: aBoolean,
     keepAliveInitialDelay: aNumber,

@@ -123,7 +123,7 @@ function writeField(
 
 /** Writes the lowest `count` of a word's 32 bits, so that they end before the position `end`. */
 function writeBits(bytes: Uint8Array, end: number, count: number, word: number): void {
-  for (let done = 0; done < count; ) {
+  for (let done = 0; done < count;) {
     const position = end - 1 - done;
     const shift = 7 - (position % 8);
     const width = Math.min(8 - shift, count - done);
@@ -217,7 +217,7 @@ function bitfieldRo(context: CommandContext, args: Args): Reply {
 
 /** With GET only, the key is not changed; OVERFLOW alone changes nothing. */
 function bitfieldKeyUse(args: Args): KeyUse {
-  for (let i = 2; i < args.length; ) {
+  for (let i = 2; i < args.length;) {
     const word = args[i]!.toLowerCase();
     const length = word === 'get' ? 3 : word === 'overflow' ? 2 : 0;
     if (length === 0 || i + length > args.length) return 'RW access update';

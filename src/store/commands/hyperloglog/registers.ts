@@ -141,7 +141,7 @@ export class Registers {
       return;
     }
     let index = 0;
-    for (let at = HEADER_BYTES; at < this.#source.length; ) {
+    for (let at = HEADER_BYTES; at < this.#source.length;) {
       const { value, length, bytes } = this.#runAt(at);
       const end = index + length;
       if (end > REGISTER_COUNT) throw CORRUPT;
@@ -162,7 +162,7 @@ export class Registers {
 
   /** Iterates over the runs of a sparse sketch. */
   *runs(): IterableIterator<SparseRun> {
-    for (let at = HEADER_BYTES; at < this.#bytes.length; ) {
+    for (let at = HEADER_BYTES; at < this.#bytes.length;) {
       const run = this.#runAt(at);
       yield run;
       at += run.bytes;
@@ -321,7 +321,7 @@ function tau(start: number): number {
   let x = start;
   let weight = 1;
   let sum = 1 - start;
-  for (let before = -1; before !== sum; ) {
+  for (let before = -1; before !== sum;) {
     x = Math.sqrt(x);
     before = sum;
     weight *= 0.5;

@@ -50,7 +50,7 @@ export function decodeChange(words: Args, catalogue: Catalogue): ForwardedChange
   const isNumeral = (text = ''): boolean => /^\d{1,15}$/.test(text);
   if (![epoch, expiresAt, db, number].every(isNumeral) || rest.length === 0) return null;
   const commands: Args[] = [];
-  for (let at = 0; at < rest.length; ) {
+  for (let at = 0; at < rest.length;) {
     const count = isNumeral(rest[at]) ? Number(rest[at]) : 0;
     const args = rest.slice(at + 1, at + 1 + count);
     const row = count > 0 && args.length === count ? catalogue.find(args) : null;

@@ -58,7 +58,7 @@ export async function writeSnapshot(
   sink: SnapshotSink,
 ): Promise<void> {
   const writer = new SnapshotWriter(keyspace, aux);
-  for (let done = false; !done; ) {
+  for (let done = false; !done;) {
     done = writer.step(KEYS_PER_STEP);
     await sink.write(writer.drain());
     writer.reuse();

@@ -86,7 +86,7 @@ export async function loadStoredData(
 function digestOf(machine: Machine, meta: SnapshotMeta): string {
   const aux = auxOf(meta, machine.dumpState());
   const writer = new SnapshotWriter(machine.keyspace, aux);
-  for (let done = false; !done; ) {
+  for (let done = false; !done;) {
     done = writer.step(KEYS_PER_STEP);
     writer.drain();
     writer.reuse();

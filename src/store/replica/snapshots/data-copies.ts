@@ -87,7 +87,7 @@ export class DataCopies {
       async *snapshot() {
         // Reuse one buffer: V8 runs a full collection for every 64 MB of new buffers.
         const room = Buffer.allocUnsafeSlow(CHUNK_BYTES);
-        for (let at = 0; at < bytes; ) {
+        for (let at = 0; at < bytes;) {
           log.moved();
           const length = await file.read(at, room);
           if (length === 0) throw new Error(`the snapshot of ${node} is too short`);

@@ -164,7 +164,7 @@ export async function writeInSlices(
   await pacer.rest();
   let chunks: Buffer[] = [];
   let bytes = 0;
-  for (let done = false; !done; ) {
+  for (let done = false; !done;) {
     const sliceEnd = writer.bytes + SLICE_BYTES_MAX;
     do {
       const prefetch = writer.prefetch();

@@ -117,7 +117,7 @@ function summarizeCommands({ record }: LoggedRecord): string {
     record.payload.length,
   );
   const byName = new Map<string, { readonly preview: string; calls: number }>();
-  for (let at = 0; at < payload.length; ) {
+  for (let at = 0; at < payload.length;) {
     const { args, end } = nextCommand(payload, at);
     const name = args[0]!.toLowerCase();
     const command = byName.get(name) ?? { preview: commandPreview(args), calls: 0 };

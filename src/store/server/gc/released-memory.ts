@@ -35,7 +35,7 @@ const LIVE_HEAP_MAX = 128 * 2 ** 20;
  */
 const BUSY_GARBAGE_MAX = 256 * 2 ** 20;
 
-type Runtime = Pick<ProcessInfo, 'collectGarbage' | 'keepCode' | 'cpu' | 'memory'>;
+type Runtime = Pick<ProcessInfo, 'collectGarbage' | 'cpu' | 'memory'>;
 
 export class ReleasedMemory {
   readonly #process: Runtime;
@@ -57,8 +57,6 @@ export class ReleasedMemory {
   #busyChecks = 0;
   /** Resident memory and data size after the last forced collection, in bytes. */
   #collected = { rss: 0, bytes: 0 };
-  /** Initially null, because an earlier server in this process may have changed the V8 flag. */
-  #keepsCode: boolean | null = null;
 
   constructor(process: Runtime) {
     this.#process = process;
@@ -88,7 +86,6 @@ export class ReleasedMemory {
         Math.min(++this.#busyChecks, IDLE_CHECKS_MAX),
       );
     this.#idleChecks = isBusy ? 0 : this.#idleChecks + 1;
-    if (this.#idleChecks <= 1) this.#configureMemoryReducer(bytes);
     const isTime =
       this.#idleChecks === this.#idleChecksNeeded ||
       this.#idleChecks === this.#idleChecksNeeded + IDLE_CHECKS_MIN;
@@ -101,17 +98,6 @@ export class ReleasedMemory {
     const garbage = rss - this.#collected.rss + Math.max(0, this.#collected.bytes - bytes);
     const gain = Math.max(garbage, heapTotal - heapUsed);
     return heapUsed < SMALL_HEAP_BYTES && gain >= IDLE_GAIN_BYTES_MIN;
-  }
-
-  /**
-   * V8's own memory reducer drops compiled code after much shorter idle periods. It stays enabled
-   * only for a large heap with a lot of data; with little data, a large heap is mostly garbage.
-   */
-  #configureMemoryReducer(bytes: number): void {
-    const keeps =
-      bytes < SMALL_HEAP_BYTES / 2 || this.#process.memory().heapUsed < SMALL_HEAP_BYTES;
-    if (keeps !== this.#keepsCode) this.#process.keepCode?.(keeps);
-    this.#keepsCode = keeps;
   }
 
   /** Collects garbage without counting the CPU time as activity. */

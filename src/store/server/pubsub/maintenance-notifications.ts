@@ -41,8 +41,13 @@ export class MaintenanceNotifications {
     });
   }
 
+  /**
+   * ioredis subscribes by default, but fails over better without notifications. After a redirection
+   * it never returns to its configured address, such as a load balancer's. It also waits 10 s for a
+   * node that has announced a failover, although that node may be cut off.
+   */
   tell(client: Client, wantsAddress: boolean): void {
-    this.#clients.set(client, wantsAddress);
+    if (!client.libName.startsWith('ioredis')) this.#clients.set(client, wantsAddress);
   }
 
   forget(client: Client): void {

@@ -118,7 +118,7 @@ export class RedisReplica implements ReplicaStatus {
     const { client } = this;
     this.state = 'send_bulk';
     client.sendBytes([Buffer.from(`$${file.bytes}\r\n`)]);
-    for (let at = 0; at < file.bytes && !this.gone; ) {
+    for (let at = 0; at < file.bytes && !this.gone;) {
       const chunk = await file.read(at, CHUNK_BYTES);
       at += chunk.length;
       client.sendBytes([chunk]);

@@ -146,7 +146,7 @@ async function gossipWithAllShards(
     });
   const answers = new Map<string, Gossip | null>();
   const known = host.slots.map!.shards;
-  for (let left = [...known.keys()]; left.length > 0; ) {
+  for (let left = [...known.keys()]; left.length > 0;) {
     const asked = await Promise.all(left.map(ask));
     for (const [at, id] of left.entries()) answers.set(id, asked[at]!);
     for (const place of asked.flatMap((news) => news?.others ?? [])) {

@@ -202,7 +202,7 @@ export class SlotMigration {
     await this.#sendAllKeys();
     // The pops of a failed member take seconds to return, and must not prolong the freeze.
     await this.#awaitKeptPops();
-    for (let before = Number.POSITIVE_INFINITY; this.#changed.size > FREEZE_KEYS_MAX; ) {
+    for (let before = Number.POSITIVE_INFINITY; this.#changed.size > FREEZE_KEYS_MAX;) {
       if (this.#changed.size >= before) break;
       before = this.#changed.size;
       await this.#sendChanged();

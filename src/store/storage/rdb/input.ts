@@ -26,7 +26,7 @@ export type ResumableRead<T> = Generator<typeof NEED_MORE | undefined, T>;
  * have no side effects until it has read everything it needs.
  */
 export function* repeat(input: RdbInput, count: number, read: () => void): ResumableRead<void> {
-  for (let left = count; left > 0; ) {
+  for (let left = count; left > 0;) {
     const end = input.offset + YIELD_AFTER_BYTES;
     let isShort = false;
     try {

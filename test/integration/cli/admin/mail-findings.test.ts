@@ -68,7 +68,7 @@ async function addDeferredMail(
   const ids = await Promise.all(
     [groups].flat().map((group) => addOldMail(queue, count, { group })),
   );
-  for (let left = ids.flat().length; left > 0; ) {
+  for (let left = ids.flat().length; left > 0;) {
     const jobs = await queue.lease({ max: Math.min(left, 1_000), leaseMs: 60_000 });
     await Promise.all(jobs.map((job) => queue.nack(job, { reason, delayMs: HOUR_MS })));
     left -= jobs.length;

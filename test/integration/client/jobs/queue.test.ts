@@ -501,7 +501,7 @@ describe.each(SERVERS)('a queue on %s', (_, start) => {
   });
 
   it('rejects invalid arguments', async () => {
-    // Node 26 serializes plain data of any depth, so this payload has no end.
+    // V8 serializes plain data of any depth, so this payload has no end.
     const deep = { toJSON: (): unknown => [deep] };
     const wrong: Partial<NewJob>[] = [
       { payload: undefined },

@@ -106,7 +106,7 @@ function openQueue(history = openRecorder(), through = store) {
 /** The queue IDs of all pages. */
 async function find(query: HistoryQuery, limit = 500): Promise<string[]> {
   const ids: string[] = [];
-  for (let cursor: string | undefined; ; ) {
+  for (let cursor: string | undefined; ;) {
     const { messages, next } = await control.history.search(query, limit, cursor);
     ids.push(...messages.map(({ id }) => id));
     if (next === null) return ids;

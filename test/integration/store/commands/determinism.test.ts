@@ -2,7 +2,7 @@
 // point. Both then run the same commands in script mode, and must agree on replies, data and
 // counted work.
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { Rng } from '../../../../src/base/rng.js';
 import { keyspaceDigest } from '../../../../src/store/commands/digest.js';
@@ -138,9 +138,9 @@ function reloaded(value: Value): Value {
 }
 
 describe('commands', () => {
-  it('have the same effect on a member that was loaded from a snapshot', () => {
+  it('have the same effect on a member that was loaded from a snapshot', async () => {
     const sequence = fc.array(fc.oneof(...generators), { maxLength: 60, size: 'max' });
-    fc.assert(
+    await fc.assert(
       fc.property(sequence, sequence, (before, after) => {
         const original = new Member();
         const restored = new Member();

@@ -1,7 +1,7 @@
 // The lock and queue commands of Redis 8. test/compat/redis-8.test.ts compares them with a real
 // server.
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { dataCommands } from '../../../../src/store/commands/registry.js';
 import { stringDigest } from '../../../../src/store/commands/strings/value-conditions.js';
@@ -42,7 +42,7 @@ it('a user who may only write cannot probe a value with IFNE', () => {
   });
 });
 
-it('a replica without the new stream commands keeps the same entries and pending lists', () => {
+it('a replica without the new stream commands keeps the same entries and pending lists', async () => {
   const oldCommands = dataCommands.upTo(1);
   const stateOf = (subject: Subject) =>
     STREAM_STATE.map((args) => render(treeOfReply(subject.execute(args), 2), 'exact'));
@@ -67,5 +67,5 @@ it('a replica without the new stream commands keeps the same entries and pending
       expect(stateOf(replica)).toEqual(stateOf(primary));
     }
   });
-  fc.assert(property, { numRuns: 100, seed: 1 });
+  await fc.assert(property, { numRuns: 100, seed: 1 });
 });

@@ -124,7 +124,7 @@ class DayRun {
     for (const [index, { from, to }] of messages.entries()) {
       loop.after(times[index]! - loop.now, () => world.submit({ from, to }));
     }
-    for (const end = loop.now + MAILING_MS_MAX; loop.now < end; ) {
+    for (const end = loop.now + MAILING_MS_MAX; loop.now < end;) {
       await this.#advanceUntilQuiet();
       const nextMessageAt = times.find((at) => at > loop.now - 100) ?? Infinity;
       if (nextMessageAt === Infinity && !outcomes.some((one) => this.#isAwaited(one))) break;

@@ -8,7 +8,7 @@ export class DisjointSets {
   find(item: string): string {
     let root = item;
     for (let up = this.#parent.get(root); up !== undefined; up = this.#parent.get(root)) root = up;
-    for (let at = item; at !== root; ) {
+    for (let at = item; at !== root;) {
       const up = this.#parent.get(at)!;
       this.#parent.set(at, root);
       at = up;

@@ -74,7 +74,7 @@ function writers(connect: Connect) {
     let finishing = false;
     let givenUp = false;
     const write = async (key: string): Promise<void> => {
-      for (let after = 0; after < WRITES_AFTER_FAILOVER && !givenUp; ) {
+      for (let after = 0; after < WRITES_AFTER_FAILOVER && !givenUp;) {
         try {
           await client.incr(key);
           if (finishing) after++;

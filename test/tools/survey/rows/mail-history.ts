@@ -50,7 +50,7 @@ async function fill(site: Site) {
       pipeline.xadd(historyKeys(NAMESPACE).events, `${time}-0`, 'event', encodeEvent(event));
     }
     await pipeline.exec();
-    for (let hasMore = true; hasMore; ) hasMore = await upkeep.index();
+    for (let hasMore = true; hasMore;) hasMore = await upkeep.index();
   });
   const receiver = await WebhookReceiver.start();
   site.defer(() => receiver.close());
@@ -97,7 +97,7 @@ const history = dataSet({
       volume,
       async call(site) {
         let count = 0;
-        for (let cursor: string | null = ''; cursor !== null; ) {
+        for (let cursor: string | null = ''; cursor !== null;) {
           const path: string = `/v1/mail/history?limit=500${cursor && `&cursor=${cursor}`}`;
           const page = await site.http<HistoryPage>('GET', path);
           count += page.messages.length;

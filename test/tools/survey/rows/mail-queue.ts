@@ -80,7 +80,7 @@ async function fill(site: Site) {
   await site.inBatches(
     async (numbers) => {
       await Promise.all(numbers.map((n) => queue.commit(newQueueId(Date.now()), factsOf(n), BODY)));
-      for (let left = numbers.length; left > 0; ) {
+      for (let left = numbers.length; left > 0;) {
         const jobs = await queue.jobs.lease({ max: left });
         await Promise.all(jobs.map((job) => refuse(queue, job)));
         left -= jobs.length;

@@ -1,6 +1,6 @@
 // The three parts of a bounce, and the sanitizing of untrusted text in its fields.
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { type BounceInput, composeBounce } from '../../../../src/mail/deliver/bounce.js';
 
@@ -148,6 +148,6 @@ describe('a bounce', () => {
       ).toHaveLength(4);
       expect(parts.slice(1).join('')).toMatch(/^[\t\r\n -\x7f]*$/);
     };
-    await fc.assert(fc.asyncProperty(text, text, bytes, check), { numRuns: 200 });
+    await fc.assert(fc.property(text, text, bytes, check), { numRuns: 200 });
   });
 });

@@ -1,6 +1,6 @@
 // The shapes that the fields of an rspamd reply can have.
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { changeHeader } from '../../../../src/mail/filter/header-changes.js';
 import { verdictOf } from '../../../../src/mail/filter/verdict.js';
@@ -32,7 +32,7 @@ it.each([
   expect(verdictOf(JSON.stringify(reply))).toMatchObject({ isHeld: true, refusal: null });
 });
 
-it('verdictOf returns the rspamd action even if the other reply fields hold arbitrary JSON', () => {
+it('verdictOf returns the rspamd action even if the other reply fields hold arbitrary JSON', async () => {
   const value = fc.jsonValue();
   const milter = fc.record({ add_headers: value, remove_headers: value, spam_header: value });
   const reply = fc.record({
@@ -46,5 +46,5 @@ it('verdictOf returns the rspamd action even if the other reply fields hold arbi
   const keepsAction = fc.property(reply, (given) => {
     expect(verdictOf(JSON.stringify(given)).action).toBe(given.action);
   });
-  fc.assert(keepsAction, { seed: 1 });
+  await fc.assert(keepsAction, { seed: 1 });
 });

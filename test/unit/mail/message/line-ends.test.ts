@@ -1,6 +1,6 @@
 // Line ending checks, for arbitrary chunk boundaries.
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { findBareLineEnd, LineEndNormalizer } from '../../../../src/mail/message/line-ends.js';
 
@@ -49,7 +49,7 @@ describe.each([1, 2, 3, 100, 1 << 20])('in chunks of %d', (chunkBytes) => {
   });
 });
 
-it('finds a bare CR or LF at any alignment, next to any byte', () => {
+it('finds a bare CR or LF at any alignment, next to any byte', async () => {
   const piece = fc.oneof(
     fc.constantFrom('\r\n', '\r\n', '\r\n', '\t', '\x0e', '\x8a', '\x8d', '\r', '\n'),
     fc
@@ -62,5 +62,5 @@ it('finds a bare CR or LF at any alignment, next to any byte', () => {
       /\r(?!\n)|(?<!\r)\n/.test(bytes.toString('latin1')),
     );
   });
-  fc.assert(property, { seed: 13, numRuns: 2_000 });
+  await fc.assert(property, { seed: 13, numRuns: 2_000 });
 });

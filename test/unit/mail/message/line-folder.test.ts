@@ -1,6 +1,6 @@
 // Folding of long lines, for arbitrary chunk boundaries.
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { LineFolder } from '../../../../src/mail/message/line-folder.js';
 
@@ -27,10 +27,10 @@ it.each([
   expect(fold(given)).toBe(expected);
 });
 
-it('folds every line to at most 998 bytes and changes nothing else', () => {
+it('folds every line to at most 998 bytes and changes nothing else', async () => {
   const line = fc.integer({ min: 0, max: 5_000 }).map((count) => `${x(count)}\r\n`);
   const chunk = fc.integer({ min: 1, max: 3_000 });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(line, { maxLength: 5 }), chunk, (lines, chunkBytes) => {
       const text = `Subject: x\r\n\r\n${lines.join('')}`;
       const folded = fold(text, chunkBytes);

@@ -1,7 +1,7 @@
 // The proxy and the nodes must see the end of a message at the same byte, or a client could smuggle
 // commands past one of them.
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { SMTPStream } from 'smtp-server/lib/smtp-stream.js';
 import { describe, expect, it } from 'vitest';
 import { DataEndScanner } from '../../../../src/mail/proxy/data-end.js';
@@ -66,7 +66,7 @@ describe('the end of a message', () => {
   it('is at the same byte for the proxy and for a node, however the bytes arrive', async () => {
     const cuts = fc.array(fc.nat({ max: 30 }), { maxLength: 6 });
     await fc.assert(
-      fc.asyncProperty(text, cuts, async (all, at) => {
+      fc.property(text, cuts, async (all, at) => {
         const boundaries = [0, ...at.sort((a, b) => a - b), all.length];
         const chunks = boundaries.slice(1).map((end, index) => all.slice(boundaries[index], end));
         const bytes = chunks.filter((chunk) => chunk !== '').map((chunk) => Buffer.from(chunk));

@@ -1,6 +1,6 @@
 // Expiry, deletion order, notifications and memory usage of a database.
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { Rng } from '../../../../src/base/rng.js';
 import { copyOf } from '../../../../src/store/commands/keys/keys.js';
@@ -147,7 +147,7 @@ describe('Database', () => {
     expect(emptyDatabase().db.randomKey(new Rng(1), 10)).toBeUndefined();
   });
 
-  it('tracks the same size as a full recount, after any changes and after a load', () => {
+  it('tracks the same size as a full recount, after any changes and after a load', async () => {
     const key = fc.constantFrom('a', 'bb', 'c'.repeat(30));
     const kind = fc.constantFrom(
       ...([
@@ -163,7 +163,7 @@ describe('Database', () => {
       ] as const),
     );
     const step = fc.tuple(kind, key, fc.nat(200));
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 120 }), (steps) => {
         const { db } = emptyDatabase();
         steps.forEach(([name, target, size], now) => {

@@ -1,14 +1,14 @@
 // Compares the queue of slots with an expiry to sorting.
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { DeadlineQueue } from '../../../../src/store/keyspace/deadline-queue.js';
 import { KeyTable } from '../../../../src/store/keyspace/key-table.js';
 
 describe('DeadlineQueue', () => {
-  it('returns slots ordered by expiry and key after any additions, changes and removals', () => {
+  it('returns slots ordered by expiry and key after any additions, changes and removals', async () => {
     const step = fc.tuple(fc.nat(40).map(String), fc.nat(12));
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 300 }), (steps) => {
         const table = new KeyTable();
         const queue = new DeadlineQueue(table);

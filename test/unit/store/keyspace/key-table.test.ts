@@ -1,7 +1,7 @@
 // The slots of a database: fixed while a key exists, reused afterwards, and equal for the same
 // history.
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { Rng } from '../../../../src/base/rng.js';
 import { HashValue } from '../../../../src/store/keyspace/hash.js';
@@ -106,9 +106,9 @@ describe('KeyTable', () => {
     expect(sorted.map((slot) => table.keyAt(slot))).toEqual([...keys].sort());
   });
 
-  it('keeps slots stable and assigns them deterministically under random operations', () => {
+  it('keeps slots stable and assigns them deterministically under random operations', async () => {
     const step = fc.tuple(fc.boolean(), fc.integer({ min: 0, max: 20 }).map(String));
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 200 }), (steps) => {
         const tables = [new KeyTable(), new KeyTable()];
         const model = new Map<string, number>();

@@ -94,7 +94,7 @@ describe('Listpack', () => {
       expect(texts(pack)).toEqual(model);
       expect(checkListpack(fullSpan(pack.view()))).toBeNull();
       const backwards: string[] = [];
-      for (let at = pack.end; at > pack.first; ) {
+      for (let at = pack.end; at > pack.first;) {
         at = pack.previous(at);
         backwards.push(pack.text(at));
       }

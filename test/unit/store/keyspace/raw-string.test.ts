@@ -1,6 +1,6 @@
 // Compares strings edited in place with plain strings.
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { RawString } from '../../../../src/store/keyspace/raw-string.js';
 
@@ -9,9 +9,9 @@ const bytes = fc
   .map((array) => Buffer.from(array).toString('latin1'));
 
 describe('RawString', () => {
-  it('behaves like a zero-padded string under random edits', () => {
+  it('behaves like a zero-padded string under random edits', async () => {
     const edit = fc.tuple(fc.constantFrom('append', 'write', 'setByte', 'grow'), fc.nat(80), bytes);
-    fc.assert(
+    await fc.assert(
       fc.property(bytes, fc.array(edit, { maxLength: 30 }), (start, edits) => {
         const raw = new RawString(start);
         let model = start;

@@ -1,7 +1,7 @@
 // Compares cjson, cmsgpack, struct, bit and number formats with independent implementations:
 // JSON.parse and printf of the interpreter.
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { sha1Hex } from '../../../../src/base/sha1.js';
 import { FEATURE_LEVEL } from '../../../../src/store/commands/spec.js';
@@ -46,7 +46,7 @@ describe('cjson', () => {
     }
   });
 
-  it('decodes and encodes valid JSON like JSON.parse', () => {
+  it('decodes and encodes valid JSON like JSON.parse', async () => {
     const leaf = fc.oneof(
       fc.integer({ min: -(2 ** 40), max: 2 ** 40 }),
       fc.boolean(),
@@ -64,7 +64,7 @@ describe('cjson', () => {
         }),
       ),
     }));
-    fc.assert(
+    await fc.assert(
       fc.property(value, (original) => {
         const text = run('return cjson.encode(cjson.decode(ARGV[1]))', JSON.stringify(original));
         expect(JSON.parse(text)).toEqual(original);
@@ -73,8 +73,8 @@ describe('cjson', () => {
     );
   });
 
-  it('keeps every byte of a string', () => {
-    fc.assert(
+  it('keeps every byte of a string', async () => {
+    await fc.assert(
       fc.property(bytes, (text) => {
         expect(run('return cjson.decode(cjson.encode({ARGV[1]}))[1]', text)).toBe(text);
       }),
@@ -82,11 +82,11 @@ describe('cjson', () => {
     );
   });
 
-  it('returns a value or a parse error for arbitrary input', () => {
+  it('returns a value or a parse error for arbitrary input', async () => {
     const jsonFragments = fc
       .array(fc.constantFrom(...'[]{}:,"\\/tfn0123456789.-+eEu \n\0\xff'.split(''), 'null', 'true'))
       .map((parts) => parts.join(''));
-    fc.assert(
+    await fc.assert(
       fc.property(jsonFragments, (text) => {
         const answer = run(
           'local ok, e = pcall(cjson.decode, ARGV[1]) return ok and "ok" or e',
@@ -105,9 +105,9 @@ describe('cjson', () => {
 });
 
 describe('cmsgpack', () => {
-  it('unpacks what it packed', () => {
+  it('unpacks what it packed', async () => {
     const value = fc.oneof(fc.double({ noNaN: true }), fc.integer(), fc.boolean());
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(value, { maxLength: 20 }), bytes, (values, text) => {
         const list = values
           .map((v) => (typeof v === 'number' ? luaLiteral(v) : String(v)))
@@ -122,8 +122,8 @@ describe('cmsgpack', () => {
     );
   });
 
-  it('returns values or a decoding error for arbitrary bytes', () => {
-    fc.assert(
+  it('returns values or a decoding error for arbitrary bytes', async () => {
+    await fc.assert(
       fc.property(bytes, (text) => {
         const script = 'local ok, e = pcall(cmsgpack.unpack, ARGV[1]) return ok and "ok" or e';
         expect(run(script, text)).toMatch(/ok|Bad data|Missing bytes|index is|too many/);
@@ -140,8 +140,8 @@ function luaLiteral(value: number): string {
 }
 
 describe('struct', () => {
-  it('unpacks integers of every size in both byte orders', () => {
-    fc.assert(
+  it('unpacks integers of every size in both byte orders', async () => {
+    await fc.assert(
       fc.property(fc.integer({ min: 1, max: 6 }), fc.boolean(), fc.double(), (size, big, part) => {
         const value = Math.floor(Math.abs(part % 1 || 0) * 256 ** size);
         const format = `${big ? '>' : '<'}I${size}`;
@@ -154,12 +154,12 @@ describe('struct', () => {
 });
 
 describe('number handling', () => {
-  it('prints %.14g like the C library', () => {
+  it('prints %.14g like the C library', async () => {
     const anyNumber = fc.oneof(
       fc.double({ noNaN: true }),
       fc.integer().map((n) => n / 1024),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(anyNumber, (value) => {
         expect(formatGeneral(value, 14)).toBe(run(`return tostring(${luaLiteral(value)})`));
       }),

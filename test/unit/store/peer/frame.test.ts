@@ -1,6 +1,6 @@
 // Splitting received data into frames.
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import {
   BODY_OFFSET,
@@ -20,8 +20,8 @@ function chunked(bytes: Buffer, cuts: readonly number[]): Buffer[] {
 }
 
 describe('frames', () => {
-  it('are decoded correctly however the data is split into chunks', () => {
-    fc.assert(
+  it('are decoded correctly however the data is split into chunks', async () => {
+    await fc.assert(
       fc.property(
         fc.array(fc.uint8Array({ maxLength: 300 }), { minLength: 1, maxLength: 8 }),
         fc.array(fc.nat(), { maxLength: 20 }),

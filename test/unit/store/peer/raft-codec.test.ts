@@ -1,6 +1,6 @@
 // Encoding of Raft messages.
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { LogRecord } from '../../../../src/base/log-entry.js';
 import { decodeRaft, encodeRaft, type PeerMessage } from '../../../../src/store/peer/raft-codec.js';
@@ -138,9 +138,9 @@ describe('an encoded Raft message', () => {
     expect(decodeRaft(bytes, 'a', 'b', decodeEntry)).toMatch(/damaged/);
   });
 
-  it('of random bytes does not make the decoder throw', () => {
+  it('of random bytes does not make the decoder throw', async () => {
     const good = MESSAGES.map(bodyOf);
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.oneof(
           fc.uint8Array({ maxLength: 80 }).map((bytes) => Buffer.from(bytes)),

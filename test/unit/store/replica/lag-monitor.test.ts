@@ -17,7 +17,7 @@ let lag: LagMonitor;
 
 /** Advances time, with one turn every 10 ms. */
 function advance(ms: number): void {
-  for (const end = now + ms; now < end; ) {
+  for (const end = now + ms; now < end;) {
     now += 10;
     lag.turn(now);
   }

@@ -1,6 +1,6 @@
 // The request decoder: input divided anywhere, the limits and errors of Redis, random bytes.
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import Parser from 'redis-parser';
 import { describe, expect, test } from 'vitest';
 import {
@@ -78,7 +78,7 @@ const command = fc
   .map((args) => args.map((codes) => codes.map((c) => String.fromCharCode(c)).join('')));
 
 describe('arrays of bulk strings', () => {
-  test('input divided anywhere gives the arguments that redis-parser finds, and the raw bytes', () => {
+  test('input divided anywhere gives the arguments that redis-parser finds, and the raw bytes', async () => {
     const property = fc.property(
       fc.array(command, { maxLength: 8 }),
       fc.array(fc.nat(), { maxLength: 12 }),
@@ -100,7 +100,7 @@ describe('arrays of bulk strings', () => {
         expect(Buffer.concat(outcome.raw).equals(bytes)).toBe(true);
       },
     );
-    fc.assert(property, { numRuns: 400 });
+    await fc.assert(property, { numRuns: 400 });
   });
 
   test('commands are decoded when they arrive byte by byte', () => {
@@ -139,7 +139,7 @@ describe('arrays of bulk strings', () => {
     expect(decode([end!], decoder).commands).toEqual([['GET', 'a23456789'], ['PING']]);
   });
 
-  test('buffered input gives the same commands with little memory overhead', () => {
+  test('buffered input gives the same commands with little memory overhead', async () => {
     const property = fc.property(
       fc.array(command, { minLength: 2, maxLength: 8 }),
       fc.array(fc.nat(), { maxLength: 12 }),
@@ -161,7 +161,7 @@ describe('arrays of bulk strings', () => {
         expect(decoder.buffered).toBe(0);
       },
     );
-    fc.assert(property, { numRuns: 400 });
+    await fc.assert(property, { numRuns: 400 });
   });
 
   test('holds no memory between commands', () => {
@@ -272,7 +272,7 @@ describe('protocol errors', () => {
     expect(decoder.reserved).toBeLessThan(10 << 20);
   });
 
-  test('random bytes never throw and never take more memory than arrived', () => {
+  test('random bytes never throw and never take more memory than arrived', async () => {
     const fragments = fc.array(
       fc.constantFrom(
         '*',
@@ -301,7 +301,7 @@ describe('protocol errors', () => {
       decode(chunks, decoder);
       expect(decoder.reserved).toBeLessThan((1 << 20) + 20_000);
     });
-    fc.assert(property, { numRuns: 2000 });
+    await fc.assert(property, { numRuns: 2000 });
   });
 });
 

@@ -1,6 +1,6 @@
 // Encoding of replies in both protocol versions; redis-parser reads them.
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import Parser from 'redis-parser';
 import { expect, test } from 'vitest';
 import { encodeLongReply, encodeReply } from '../../../../src/store/resp/encoder.js';
@@ -54,8 +54,8 @@ const replies: fc.Arbitrary<Reply> = fc.letrec<{ reply: Reply }>((tie) => ({
   ),
 })).reply;
 
-test('redis-parser decodes any RESP2 reply to its original value', () => {
-  fc.assert(
+test('redis-parser decodes any RESP2 reply to its original value', async () => {
+  await fc.assert(
     fc.property(replies, (reply) => {
       expect(parse(encodeReply(reply, 2))).toEqual(reply);
     }),

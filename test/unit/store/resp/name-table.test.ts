@@ -1,6 +1,6 @@
 // Finding a name in a buffer without making a string.
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { NameTable } from '../../../../src/store/resp/name-table.js';
 
@@ -19,7 +19,7 @@ test('finds names in any case, inside a buffer', () => {
   }
 });
 
-test('finds the same as a Map with lower-case names', () => {
+test('finds the same as a Map with lower-case names', async () => {
   const nearMiss = fc.constantFrom(
     ...names,
     'GeT',
@@ -35,7 +35,7 @@ test('finds the same as a Map with lower-case names', () => {
     nearMiss,
     randomBytes.map((codes) => String.fromCharCode(...codes)),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(text, (word) => {
       const lower = word.replace(/[A-Z]/g, (letter) => letter.toLowerCase());
       expect(find(word)).toBe(names.includes(lower) ? lower : null);

@@ -2,7 +2,7 @@
 // program.
 
 import { cpSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { type Disk, type DiskFile, systemDisk } from '../../../../src/platform/disk.js';
 import { openLogStore, type RecoveredLog } from '../../../../src/store/storage/log-recovery.js';
@@ -136,9 +136,9 @@ describe('corruption', () => {
     }
   });
 
-  it('of any bytes leaves a prefix of the records or gives an error', () => {
+  it('of any bytes leaves a prefix of the records or gives an error', async () => {
     const edit = fc.record({ at: fc.nat(LOG.length - 1), bytes: fc.uint8Array({ maxLength: 60 }) });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(edit, { minLength: 1, maxLength: 3 }), (edits) => {
         const bytes = Buffer.from(LOG);
         for (const { at, bytes: noise } of edits) bytes.set(noise.subarray(0, LOG.length - at), at);

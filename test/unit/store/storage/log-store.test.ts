@@ -32,7 +32,7 @@ async function snapshotOf(
     ['helios-term', String(term)],
   ]);
   const sink = await store.createSnapshot();
-  for (let done = false; !done; ) {
+  for (let done = false; !done;) {
     done = writer.step(100);
     await sink.write(writer.drain());
   }

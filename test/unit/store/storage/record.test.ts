@@ -1,6 +1,6 @@
 // Encoding and decoding log records, even with every bit changed and every length truncated.
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { LogRecord } from '../../../../src/base/log-entry.js';
 import { decodeRecord, encodeRecord } from '../../../../src/store/storage/record.js';
@@ -61,8 +61,8 @@ const record = fc
   });
 
 describe('record codec', () => {
-  it('decodes what it encoded, at any offset, from any chunks', () => {
-    fc.assert(
+  it('decodes what it encoded, at any offset, from any chunks', async () => {
+    await fc.assert(
       fc.property(record, fc.nat({ max: 40 }), fc.nat(300), (given, shift, cutAt) => {
         const cut = Math.min(cutAt, given.payload.length);
         const bytes = encodeRecord(given, [
@@ -82,8 +82,8 @@ describe('record codec', () => {
     );
   });
 
-  it('writes only lines that Redis skips: starting with #, ending with CRLF, under 1024 bytes', () => {
-    fc.assert(
+  it('writes only lines that Redis skips: starting with #, ending with CRLF, under 1024 bytes', async () => {
+    await fc.assert(
       fc.property(record, (given) => {
         const bytes = encode(given);
         const header = bytes.length - (given.kind === 'config' ? 0 : given.payload.length);
@@ -136,8 +136,8 @@ describe('record codec', () => {
     });
   });
 
-  it('decodes arbitrary bytes as incomplete or corrupt, without throwing', () => {
-    fc.assert(
+  it('decodes arbitrary bytes as incomplete or corrupt, without throwing', async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 400 }), fc.boolean(), (noise, prefixed) => {
         const bytes = Buffer.concat([
           prefixed ? encode(batch()).subarray(0, 40) : Buffer.alloc(0),

@@ -355,7 +355,7 @@ export class ReplyQueue {
 
   runEarly(pass: number): EarlyReplies {
     const replies: Reply[] = [];
-    for (let read = this.#slots.peek(); read instanceof QueuedRead; ) {
+    for (let read = this.#slots.peek(); read instanceof QueuedRead;) {
       const isShort = read.entry.fast && read.task === null;
       if (!isShort || read.hasRun || read.pass > pass || !this.#owner.mayReadEarly) break;
       const reply = this.#owner.read(read, replies.length > 0);

@@ -21,7 +21,7 @@ function replyTo(question: Buffer, packet: Packet): Buffer {
 
 /** Answers over TCP. Each UDP query gets a wrong answer and then a truncated one. */
 const tcp = createServer((socket) => {
-  socket.on('data', (bytes) => {
+  socket.on('data', (bytes: Buffer) => {
     const reply = replyTo(bytes.subarray(2), { flags: AUTHENTIC, answers });
     const length = Buffer.alloc(2);
     length.writeUInt16BE(reply.length);

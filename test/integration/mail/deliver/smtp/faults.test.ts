@@ -7,7 +7,7 @@ import { type AddressInfo, createServer, type Socket } from 'node:net';
 import { createInterface } from 'node:readline';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { createSecureContext, TLSSocket } from 'node:tls';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterAll, afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { NO_TLS_REQUIREMENT } from '../../../../../src/mail/deliver/dns/published-tls.js';
 import type { Destination } from '../../../../../src/mail/deliver/routing/routing.js';
@@ -236,7 +236,7 @@ describe.each([
   });
 
   it.each(steps)('gives each recipient its own outcome after a fault at %s', async (step) => {
-    const draws = fc.sample(draw, { seed: steps.indexOf(step), numRuns: FAULTS.length });
+    const draws = await fc.sample(draw, { seed: steps.indexOf(step), numRuns: FAULTS.length });
     // One recipient is accepted, so that the session reaches the step.
     const admitted = `RCPT ${TO.find((to) => step.endsWith(to)) ?? TO[1]}`;
     for (const [at, { codes, splitAt }] of draws.entries()) {

@@ -2,7 +2,7 @@
 // of the group. The property uses a counter: connections of this node and another node increment
 // it, and the connections read it.
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterEach, describe, expect, test } from 'vitest';
 import { Rng } from '../../../../../src/base/rng.js';
 import { type Clock, systemClock } from '../../../../../src/platform/clock.js';
@@ -75,8 +75,8 @@ interface SentOp {
 }
 
 describe('in any schedule', () => {
-  test('commands keep their order, and reads see all previously completed writes', () => {
-    fc.assert(
+  test('commands keep their order, and reads see all previously completed writes', async () => {
+    await fc.assert(
       fc.property(steps, fc.option(fc.nat()), (schedule, seed) => run(schedule, seed)),
       { numRuns: tries(400) },
     );

@@ -1,6 +1,6 @@
 // Dot-stuffing gives the same bytes as nodemailer's.
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import DataStream from 'nodemailer/lib/smtp-connection/data-stream';
 import { expect, it } from 'vitest';
 import { DotStuffer } from '../../../../../src/mail/deliver/smtp/dot-stuffing.js';
@@ -21,7 +21,7 @@ it("matches nodemailer's dot-stuffing and line endings for any chunking", async 
     text.map((parts) => parts.join('')),
     { minLength: 1, maxLength: 5 },
   );
-  const property = fc.asyncProperty(chunks, async (given) => {
+  const property = fc.property(chunks, async (given) => {
     const stuffer = new DotStuffer();
     const sent = [...given.map((chunk) => stuffer.add(Buffer.from(chunk))), stuffer.end()];
     expect(Buffer.concat(sent).toString('latin1')).toBe(await byNodemailer(given));

@@ -1,7 +1,7 @@
 // Server commands with random arguments: each has a reply or an error, never throws, and does not
 // wait forever.
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { ErrorReply } from '../../../../../src/store/resp/reply.js';
 import { DEFERRED, NO_REPLY, type ServerCommand } from '../../../../../src/store/server/command.js';
@@ -58,8 +58,8 @@ function callsOf(command: ServerCommand): fc.Arbitrary<string[]> {
 describe('with random arguments', () => {
   it.each(serverRows.filter(({ route }) => route === 'server' || route === 'select'))(
     '$name replies without throwing',
-    (command) => {
-      fc.assert(
+    async (command) => {
+      await fc.assert(
         fc.property(callsOf(command), (args) => {
           const server = new FakeServer();
           const client = server.connect();

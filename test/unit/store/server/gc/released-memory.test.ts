@@ -123,28 +123,3 @@ it('bursty work triggers a collection after the last burst, not in every pause',
   const works = (check: number): boolean => (check <= 200 && check % 20 === 0) || check === 900;
   expect(idleCollections(works)).toEqual([6, 12, 238, 244, 906, 912]);
 });
-
-it('V8 is told to keep compiled code during garbage collection, unless the dataset makes the heap large', () => {
-  const keepCodeCalls: boolean[] = [];
-  let heapUsed = 0;
-  let user = 0;
-  const released = new ReleasedMemory({
-    cpu: () => ({ user: ++user, system: 0 }),
-    memory: () => ({ used: heapUsed, rss: 0, heapUsed, heapTotal: 0, external: 0 }),
-    collectGarbage: () => true,
-    keepCode: (keeps) => keepCodeCalls.push(keeps),
-  });
-  const keepCodeCallsAt = (data: number, heap: number): readonly boolean[] => {
-    heapUsed = heap * MB;
-    released.check(data * MB);
-    return keepCodeCalls.splice(0);
-  };
-  // The temporary server that ran during loading may have changed this setting.
-  expect(keepCodeCallsAt(500, 400)).toEqual([false]);
-  expect([
-    keepCodeCallsAt(1, 120),
-    keepCodeCallsAt(500, 30),
-    keepCodeCallsAt(500, 400),
-    keepCodeCallsAt(1, 400),
-  ]).toEqual([[true], [], [false], [true]]);
-});

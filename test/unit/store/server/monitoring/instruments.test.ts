@@ -1,6 +1,6 @@
 // Rates, peaks, slowlog and latency records.
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { ServerCommand } from '../../../../../src/store/server/command.js';
 import { allCommands } from '../../../../../src/store/server/commands/registry.js';
@@ -142,8 +142,8 @@ describe('latency monitor', () => {
 });
 
 describe('latency histogram', () => {
-  it('returns percentiles at most a sixteenth above the exact ones', () => {
-    fc.assert(
+  it('returns percentiles at most a sixteenth above the exact ones', async () => {
+    await fc.assert(
       fc.property(
         fc.array(fc.integer({ min: 0, max: 2 ** 30 - 1 }), { minLength: 1, maxLength: 200 }),
         fc.integer({ min: 1, max: 100 }),

@@ -1,7 +1,7 @@
 // Old compact formats, encoded by hand from their descriptions, because no available server writes
 // them.
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { HashValue } from '../../../../../src/store/keyspace/hash.js';
 import type { ListValue } from '../../../../../src/store/keyspace/list.js';
@@ -128,21 +128,24 @@ describe('damage', () => {
     ['zipmap', readZipmap, Buffer.from([2, 1, 97, 2, 0, 49, 50, 1, 98, 1, 0, 51, 255])],
     ['LZF', (bytes: Buffer) => [expandLzf(bytes, 16)], Buffer.from([1, 97, 98, 0xe0, 5, 1])],
     ['listpack', readListpack, listpackOf(['abc', '5', '-4000', '70000', 'x'.repeat(70)])],
-  ])('to %s data never makes the decoder throw anything but PackedError', (_, read, valid) => {
-    const edit = fc.tuple(fc.nat(valid.length - 1), fc.nat(255));
-    fc.assert(
-      fc.property(fc.array(edit, { maxLength: 4 }), fc.nat(valid.length), (edits, length) => {
-        const bytes = Buffer.from(valid);
-        for (const [at, byte] of edits) bytes[at] = byte;
-        for (const damaged of [bytes, bytes.subarray(0, length)]) {
-          try {
-            read(damaged);
-          } catch (error) {
-            expect(error).toBeInstanceOf(PackedError);
+  ])(
+    'to %s data never makes the decoder throw anything but PackedError',
+    async (_, read, valid) => {
+      const edit = fc.tuple(fc.nat(valid.length - 1), fc.nat(255));
+      await fc.assert(
+        fc.property(fc.array(edit, { maxLength: 4 }), fc.nat(valid.length), (edits, length) => {
+          const bytes = Buffer.from(valid);
+          for (const [at, byte] of edits) bytes[at] = byte;
+          for (const damaged of [bytes, bytes.subarray(0, length)]) {
+            try {
+              read(damaged);
+            } catch (error) {
+              expect(error).toBeInstanceOf(PackedError);
+            }
           }
-        }
-      }),
-      { numRuns: 2000 },
-    );
-  });
+        }),
+        { numRuns: 2000 },
+      );
+    },
+  );
 });

@@ -17,7 +17,7 @@ async function* writeFrames(ringBytes: number, rng: Rng) {
   const ring = await CommitRing.create(systemDisk, directory, ringBytes);
   const read = () => readFileSync(`${directory}/${RING_NAME}`);
   const unsynced: { offset: number; text: string; end: number }[] = [];
-  for (let offset = 100; ring.position * SECTOR_BYTES < 6 * ringBytes; ) {
+  for (let offset = 100; ring.position * SECTOR_BYTES < 6 * ringBytes;) {
     const length = 1 + rng.below(Math.floor(ringBytes / 5));
     while (!ring.hasRoomFor(length)) ring.free(unsynced.shift()!.end);
     const synced = { size: unsynced[0]?.offset ?? offset, anchorOffset: 0, anchorCrc: 7 };

@@ -32,7 +32,7 @@ async function proposedCommands(): Promise<string[]> {
   await until(() => node.group.writes.length > 0);
   const { chunk, start, end } = node.group.writes[0]!;
   const commands: string[] = [];
-  for (let at = start; at < end; ) {
+  for (let at = start; at < end;) {
     const command = nextCommand(chunk, at);
     commands.push(command.args.join(' '));
     at = command.end;
