@@ -85,5 +85,5 @@ function resultOf(status: number, retryAfterMs: number): WebhookResult {
 /** The header holds seconds or a date. */
 function parseRetryAfter(text: string, now: number): number {
   const ms = /^\d+(?:\.\d+)?$/.test(text) ? Number(text) * 1_000 : Date.parse(text) - now;
-  return Math.max(ms, 0);
+  return Number.isNaN(ms) ? 0 : Math.max(ms, 0);
 }

@@ -1,15 +1,20 @@
 // Reads the entries of a From field.
 
 import parseAddresses, { type MailboxAddress } from 'nodemailer/lib/addressparser';
-import { visibleMailboxes } from './visible-mailboxes.js';
+import { spellOutAt, visibleMailboxes } from './visible-mailboxes.js';
+
+const QUOTED_ADDRESS = /^"([\w.+-]+@[\w.-]+)"$/;
 
 /**
  * The parser names no address for an invalid entry. Programs often write one, such as
  * `root@web01 <ann@example.org>`, and mail readers then take the address in the brackets.
  */
 export function parseAuthors(field: string): MailboxAddress[] {
-  return parseAddresses(field, { flatten: true }).map(({ name, address }) => ({
-    name,
-    address: address || (visibleMailboxes(name).find((each) => name.includes(`<${each}>`)) ?? ''),
-  }));
+  const entries = parseAddresses(spellOutAt(field), { flatten: true });
+  return entries.map(({ name, address }) => ({ name, address: address || apparentAddress(name) }));
+}
+
+function apparentAddress(entry: string): string {
+  const bracketed = visibleMailboxes(entry).find((each) => entry.includes(`<${each}>`));
+  return bracketed ?? QUOTED_ADDRESS.exec(entry)?.[1] ?? '';
 }

@@ -36,7 +36,7 @@ export function visibleMailboxes(field: string): string[] {
 }
 
 /** Replaces each `@` that is only a word of the display name. */
-function spellOutAt(field: string): string {
+export function spellOutAt(field: string): string {
   return field.replace(BEFORE_ONLY_BRACKETS, (name) => name.replace(AT_AS_A_WORD, ' at '));
 }
 

@@ -1,5 +1,5 @@
-// Makes smtp-server's parser remove the escape dot after a bare LF, as Postfix does. A client such as
-// Python's smtplib doubles that dot, and the node later turns the LF into a line end. Only
+// Makes smtp-server's parser remove the escape dot after a bare LF, as Postfix does. A client such
+// as Python's smtplib doubles that dot, and the node later turns the LF into a line end. Only
 // CR LF . CR LF ends the data.
 
 import type { SMTPStream } from 'smtp-server/lib/smtp-stream.js';
