@@ -18,10 +18,8 @@ export class GlobIndex<T> {
 
   set(pattern: string, value: T): void {
     const head = literalPrefix(pattern);
-    let heads = this.#byPrefixLength.get(head.length);
-    if (heads === undefined) this.#byPrefixLength.set(head.length, (heads = new Map()));
-    let siblings = heads.get(head);
-    if (siblings === undefined) heads.set(head, (siblings = new Map()));
+    const heads = this.#byPrefixLength.getOrInsertComputed(head.length, () => new Map());
+    const siblings = heads.getOrInsertComputed(head, () => new Map());
     if (!siblings.has(pattern)) this.#size++;
     siblings.set(pattern, value);
   }

@@ -34,7 +34,7 @@ function nextWords(
 ): Map<string, Set<string>> {
   const words = new Map([["''", new Set(options.map(({ long }) => long ?? ''))]]);
   const add = (after: string, word: string): void => {
-    words.set(after, (words.get(after) ?? new Set()).add(word));
+    words.getOrInsertComputed(after, () => new Set()).add(word);
   };
   for (const { name, options: own = [] } of subcommands) {
     const [parent = '', word, third] = name.split(' ');

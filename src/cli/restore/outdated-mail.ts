@@ -65,7 +65,7 @@ function finalEventsOf(
     const [event] = decodeEvents([{ id: BEFORE_ALL, text }]);
     if (event === undefined || !isFinal(event.type) || event.type === 'complained') continue;
     const id = event.entryId ?? event.queueId;
-    if (ids.has(id)) byEntry.set(id, [...(byEntry.get(id) ?? []), event]);
+    if (ids.has(id)) byEntry.getOrInsertComputed(id, () => []).push(event);
   }
   return byEntry;
 }

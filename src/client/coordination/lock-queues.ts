@@ -22,8 +22,7 @@ export class LockQueues {
   add(key: string, waiter: LockWaiter, ticket: number): void {
     if (this.#queued.has(waiter)) return;
     this.#queued.add(waiter);
-    const queue = this.#queues.get(key) ?? [];
-    this.#queues.set(key, queue);
+    const queue = this.#queues.getOrInsertComputed(key, () => []);
     const previous = queue.findLastIndex((each) => each.ticket <= ticket);
     queue.splice(previous + 1, 0, { waiter, ticket });
   }

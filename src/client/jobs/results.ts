@@ -146,7 +146,7 @@ export class JobResults {
         reject: (error) => end(() => reject(error)),
       };
       signal?.addEventListener('abort', stop);
-      this.#waitersByJob.set(id, (this.#waitersByJob.get(id) ?? new Set()).add(wait));
+      this.#waitersByJob.getOrInsertComputed(id, () => new Set()).add(wait);
       const begun = this.#subscribeAndPoll(id).catch((error: unknown) => {
         if (!isTemporary(error)) wait.reject(error);
       });

@@ -259,12 +259,10 @@ export class RateLimiter {
 }
 
 function limitersOf(store: JobStore): StoreLimiters {
-  let found = limitersByStore.get(store);
-  if (found === undefined) {
-    found = { processId: randomId(store), limiters: new SharedLimiters(clockOf(store)) };
-    limitersByStore.set(store, found);
-  }
-  return found;
+  return limitersByStore.getOrInsertComputed(store, () => ({
+    processId: randomId(store),
+    limiters: new SharedLimiters(clockOf(store)),
+  }));
 }
 
 function randomId(store: JobStore): string {

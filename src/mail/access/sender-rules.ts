@@ -47,7 +47,7 @@ export class SenderRules {
       .filter(({ name }) => name.lastIndexOf('@') > 0)
       .map(({ name }) => ({ user: name, sender: normalizeAddress(name) }));
     for (const { user, sender } of [...rules, ...implicit]) {
-      this.#owners.set(sender, (this.#owners.get(sender) ?? new Set<string>()).add(user));
+      this.#owners.getOrInsertComputed(sender, () => new Set()).add(user);
     }
   }
 

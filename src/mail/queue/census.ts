@@ -126,8 +126,7 @@ export class QueueCensus {
         addTo(waiting, message);
         if (message.ageMs >= OLD_MS) addTo(old, message);
         stalledMail.add(message, name, figures);
-        const counts = destinations.get(name) ?? noCounts(name);
-        destinations.set(name, counts);
+        const counts = destinations.getOrInsertComputed(name, () => noCounts(name));
         counts.waiting += 1;
         counts.oldestAt = Math.min(counts.oldestAt, Math.round(now - message.ageMs));
         if (message.reason === '') continue;

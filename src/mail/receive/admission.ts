@@ -158,8 +158,7 @@ export class ClientAdmission {
   }
 
   async #withLoginsOf<T>(client: string, work: (logins: PendingLogins) => Promise<T>): Promise<T> {
-    const logins = this.#loginsByClient.get(client) ?? new PendingLogins();
-    this.#loginsByClient.set(client, logins);
+    const logins = this.#loginsByClient.getOrInsertComputed(client, () => new PendingLogins());
     logins.callers += 1;
     try {
       return await work(logins);

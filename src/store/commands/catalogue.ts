@@ -57,12 +57,10 @@ export class Catalogue implements CommandLookup {
   }
 
   upTo(level: number): CommandLookup {
-    let found = this.#cataloguesByLevel.get(level);
-    if (found === undefined) {
-      found = new Catalogue(this.rows.filter((row) => row.level <= level));
-      this.#cataloguesByLevel.set(level, found);
-    }
-    return found;
+    return this.#cataloguesByLevel.getOrInsertComputed(
+      level,
+      () => new Catalogue(this.rows.filter((row) => row.level <= level)),
+    );
   }
 
   childrenOf(command: Command): readonly Command[] {
@@ -71,12 +69,9 @@ export class Catalogue implements CommandLookup {
 
   /** The commands and subcommands of an ACL category. */
   inCategory(category: Category): readonly Command[] {
-    let found = this.#commandsByCategory.get(category);
-    if (found === undefined) {
-      found = this.rows.filter((row) => categoriesOf(row).includes(category));
-      this.#commandsByCategory.set(category, found);
-    }
-    return found;
+    return this.#commandsByCategory.getOrInsertComputed(category, () =>
+      this.rows.filter((row) => categoriesOf(row).includes(category)),
+    );
   }
 
   /** Case-insensitive lookup. Subcommands are named `parent|child`. */

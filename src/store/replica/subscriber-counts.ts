@@ -92,8 +92,7 @@ export class SubscriberCounts implements RemoteSubscribers {
 
   onPeer(from: string, { fresh, counts }: SubscriberUpdate): void {
     if (fresh) this.onLinkDown(from);
-    let member = this.#countsByMember.get(from);
-    if (member === undefined) this.#countsByMember.set(from, (member = new MemberCounts()));
+    const member = this.#countsByMember.getOrInsertComputed(from, () => new MemberCounts());
     for (const count of counts) {
       member.note(count);
       if (count.kind !== 'waitedKeys') this.onChange(count.kind, count.name);

@@ -85,8 +85,6 @@ export class TrackRecord {
 
   #standing(name: string, variant: string): NodeStanding {
     const key = `${name} ${variant}`;
-    const standing = this.#standings.get(key) ?? new NodeStanding(name);
-    this.#standings.set(key, standing);
-    return standing;
+    return this.#standings.getOrInsertComputed(key, () => new NodeStanding(name));
   }
 }

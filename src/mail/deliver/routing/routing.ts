@@ -91,7 +91,7 @@ export class Routing {
     this.#logins = new LoginTable([...settings.nextHopOauth, ...settings.nextHopLogins]);
     this.#loginPools = new Map(settings.nextHopLoginPools);
     for (const item of settings.nextHopPools)
-      this.pools.set(item.pool, [...(this.pools.get(item.pool) ?? []), item]);
+      this.pools.getOrInsertComputed(item.pool, () => []).push(item);
     const { nextHopHost: host, nextHopPort } = settings;
     this.#defaultRoute = { host: host === null ? null : endpointOf(host, nextHopPort) };
     for (const domain of settings.relayDomains) {
@@ -147,7 +147,7 @@ export class Routing {
         const to = this.destinationOf(recipient, sender);
         for (const { name, host, login, tls } of [to, to.fallback ?? to]) {
           if (host === null || tls === this.#tlsRuleFor(host, login, '')) continue;
-          domainsByHop.set(name, (domainsByHop.get(name) ?? new Set<string>()).add(key));
+          domainsByHop.getOrInsertComputed(name, () => new Set()).add(key);
         }
       }
     }

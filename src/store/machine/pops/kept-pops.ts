@@ -108,7 +108,7 @@ export class KeptPops implements StatePart {
     source.expireAt = db.expireAt(key);
     const pop = { origin, seq, source, place, elements, movedTo };
     origin.pops.set(seq, pop);
-    this.#popsByKey.set(source, (this.#popsByKey.get(source) ?? new Set()).add(pop));
+    this.#popsByKey.getOrInsertComputed(source, () => new Set()).add(pop);
     this.#count(pop, 1);
     return pop;
   }

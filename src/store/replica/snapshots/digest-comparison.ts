@@ -16,11 +16,7 @@ export class DigestComparison {
 
   /** Records a digest. Later digests from the same member at the same index are ignored. */
   note(from: string, index: number, digest: string): void {
-    let known = this.#digests.get(from);
-    if (known === undefined) {
-      known = new Map();
-      this.#digests.set(from, known);
-    }
+    const known = this.#digests.getOrInsertComputed(from, () => new Map());
     if (known.has(index)) return;
     known.set(index, digest);
     if (known.size > CHECKPOINTS_KEPT) known.delete(Math.min(...known.keys()));

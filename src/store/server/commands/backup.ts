@@ -46,8 +46,7 @@ function backupBegin(client: Client, _args: readonly string[], server: Server): 
   if (refused !== null) return refused;
   if (client.user.permissions !== null) return NEEDS_FULL_ACCESS;
   const open = openBackupsOf(server);
-  const begun = open.get(client) ?? openCopy(server);
-  open.set(client, begun);
+  const begun = open.getOrInsertComputed(client, () => openCopy(server));
   let isAnswered = false;
   const answer = (reply: Reply): void => {
     if (!isAnswered) client.resolve(reply);

@@ -38,8 +38,7 @@ export class LatencyMonitor {
     if (threshold === 0 || ms < threshold) return;
     const time = Math.floor(now / 1000);
     const latency = Math.round(ms);
-    const series = this.#series.get(event) ?? { samples: [], max: 0 };
-    this.#series.set(event, series);
+    const series = this.#series.getOrInsertComputed(event, () => ({ samples: [], max: 0 }));
     series.max = Math.max(series.max, latency);
     const last = series.samples.at(-1);
     if (last?.time === time) {

@@ -49,7 +49,7 @@ export class SubscriberSync {
   }
 
   #markStale(kind: SubscriberKind, name: string): void {
-    this.#stale.set(kind, (this.#stale.get(kind) ?? new Set()).add(name));
+    this.#stale.getOrInsertComputed(kind, () => new Set()).add(name);
     this.#server.beforeScript = this.#writeCounts;
   }
 

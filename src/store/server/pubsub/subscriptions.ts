@@ -20,8 +20,7 @@ export class Subscriptions<N extends NameIndex<Set<Client>> = NameIndex<Set<Clie
 
   /** False if the client had subscribed to it before. */
   add(client: Client, name: string): boolean {
-    let names = this.#byClient.get(client);
-    if (names === undefined) this.#byClient.set(client, (names = new Set()));
+    const names = this.#byClient.getOrInsertComputed(client, () => new Set());
     if (names.has(name)) return false;
     names.add(name);
     const subscribers = this.byName.get(name);

@@ -79,8 +79,7 @@ export class CommonSync {
       this.#behindSince.delete(shard);
       return;
     }
-    const since = this.#behindSince.get(shard) ?? now;
-    this.#behindSince.set(shard, since);
+    const since = this.#behindSince.getOrInsert(shard, now);
     if (!isOwner && now - since < RELAY_AFTER_MS) return;
     for (const section of outdated) {
       this.#tasks.attempt(section, shard, () => this.deliver(shard, section));

@@ -23,11 +23,7 @@ export class TrackedPrefixes {
   size = 0;
 
   add(text: string, client: Client): void {
-    let prefixes = this.#byLength.get(text.length);
-    if (prefixes === undefined) {
-      prefixes = new Map();
-      this.#byLength.set(text.length, prefixes);
-    }
+    const prefixes = this.#byLength.getOrInsertComputed(text.length, () => new Map());
     let prefix = prefixes.get(text);
     if (prefix === undefined) {
       prefix = new Prefix();
