@@ -1,4 +1,5 @@
 // A map that forgets its least recently set entry when it is full.
+// Add entries with `set`: the built-in `getOrInsert` methods do not call it.
 
 const SIZE_MAX = 5_000;
 

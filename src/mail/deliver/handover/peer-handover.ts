@@ -112,7 +112,8 @@ export class PeerHandover {
     if (clock.now() - owner.since >= OWNERSHIP_MS) return null;
     if (!(await peers(to)).some((peer) => peer.source === owner.source)) return null;
     const attempt = `${job.id} ${job.tries}`;
-    const leftAt = this.#leftAt.getOrInsertComputed(attempt, () => clock.monotonic());
+    const leftAt = this.#leftAt.get(attempt) ?? clock.monotonic();
+    this.#leftAt.set(attempt, leftAt);
     if (clock.monotonic() - leftAt > PATIENCE_MS && isReservedGroup(job.group)) return null;
     const group = reservedGroup(job.group, owner.source);
     return { is: 'wait', group, pauseMs: 0, reason: job.reason, avoidMs: HANDOVER_MS };

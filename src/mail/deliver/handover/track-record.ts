@@ -85,6 +85,8 @@ export class TrackRecord {
 
   #standing(name: string, variant: string): NodeStanding {
     const key = `${name} ${variant}`;
-    return this.#standings.getOrInsertComputed(key, () => new NodeStanding(name));
+    const standing = this.#standings.get(key) ?? new NodeStanding(name);
+    this.#standings.set(key, standing);
+    return standing;
   }
 }
