@@ -294,10 +294,10 @@ describe.skipIf(!HAS_BROWSER)('the dashboard', () => {
     const [port = 0] = cluster.ports;
     const plan = { id: 'smtp-2', storeUrl: `valkey://127.0.0.1:${port}`, nextHopPort: 1 };
     const node = await startNode(plan);
-    const to = ['"<b>ann</b>"@example.net'];
+    const to = ['"&lt;ann&gt;"@example.net'];
     expect(await sendOne(node.smtpPort, { to })).toMatch(/^250 /);
     const { page, errors } = await openDashboard(1, '#/mail/queue');
-    const message = page.getByRole('link', { name: '<b>ann</b>' });
+    const message = page.getByRole('link', { name: '&lt;ann&gt;' });
     await page.getByRole('row').filter({ has: message }).getByText('ECONNREFUSED').waitFor();
     await page.getByLabel('Address or domain').fill('elsewhere.example');
     await page.getByLabel('Address or domain').press('Enter');

@@ -8,6 +8,7 @@ import type { ConnectionOptions } from 'node:tls';
 import { Command, CommanderError, InvalidArgumentError, Option } from 'commander';
 import { classifyReply, isErrorReply } from '../../base/error-replies.js';
 import { OperationalError, reasonOf } from '../../base/errors.js';
+import { didYouMean } from '../../base/suggest.js';
 import { asciiText } from '../../base/text-encoding.js';
 import { resolveSrvHosts } from '../../client/connection/store-hosts.js';
 import { parseStoreUrl, type StoreAddress } from '../../client/connection/store-url.js';
@@ -174,8 +175,8 @@ export async function runCli(args: readonly string[], terminal: Terminal): Promi
     }
   }
   try {
-    // Accept -version, as the other Helios programs do.
-    const words = args[0] === '-version' ? ['--version'] : args;
+    // Accept -version and -help, as the other Helios programs do.
+    const words = args[0] === '-version' || args[0] === '-help' ? [`-${args[0]}`] : args;
     await program.parseAsync(words, { from: 'user' });
   } catch (error) {
     if (!(error instanceof CommanderError)) throw error;
@@ -192,6 +193,7 @@ function declare(program: Command, subcommand: Subcommand, heading: string, acti
   const parent = path.reduce((above, name) => parentCommand(above, name, heading), program);
   const isDefault = subcommand.isDefault ?? last === 'list';
   const command = parent.command(`${last} ${subcommand.args ?? ''}`.trim(), { isDefault });
+  if (isDefault && subcommand.args === undefined) refuseOtherCommands(parent, command);
   if (parent === program) command.helpGroup(heading);
   command.description(subcommand.help).action(async () => action(command.args, command.opts()));
   for (const { flags, help, read, isNeeded = false, isRepeatable } of subcommand.options ?? []) {
@@ -201,6 +203,16 @@ function declare(program: Command, subcommand: Subcommand, heading: string, acti
     );
     if (option.required && !option.variadic && !isRepeatable) refuseRepetition(command, option);
   }
+}
+
+/** The parser would take a misspelled command for an argument of the default command. */
+function refuseOtherCommands(parent: Command, defaultCommand: Command): void {
+  parent.hook('preSubcommand', ({ args: [word], commands }, chosen) => {
+    if (chosen !== defaultCommand || word === undefined) return;
+    if (word === chosen.name() || word.startsWith('-')) return;
+    const names = commands.map((command) => command.name());
+    parent.error(`error: unknown command '${word}'${didYouMean(word, names)}`);
+  });
 }
 
 /** The parser would keep only the last value, and drop a filter without a word. */

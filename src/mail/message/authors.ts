@@ -7,7 +7,8 @@ const QUOTED_ADDRESS = /^"([\w.+-]+@[\w.-]+)"$/;
 
 /**
  * The parser names no address for an invalid entry. Programs often write one, such as
- * `root@web01 <ann@example.org>`, and mail readers then take the address in the brackets.
+ * `root@web01 <ann@example.org>`, and mail readers then take its only address, or the one in
+ * brackets.
  */
 export function parseAuthors(field: string): MailboxAddress[] {
   const entries = parseAddresses(spellOutAt(field), { flatten: true });
@@ -15,6 +16,8 @@ export function parseAuthors(field: string): MailboxAddress[] {
 }
 
 function apparentAddress(entry: string): string {
-  const bracketed = visibleMailboxes(entry).find((each) => entry.includes(`<${each}>`));
+  const visible = [...new Set(visibleMailboxes(entry))];
+  if (visible.length === 1) return visible[0]!;
+  const bracketed = visible.find((each) => entry.includes(`<${each}>`));
   return bracketed ?? QUOTED_ADDRESS.exec(entry)?.[1] ?? '';
 }

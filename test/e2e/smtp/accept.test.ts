@@ -134,6 +134,14 @@ describe('a node with MX and submission ports', () => {
     expect(text.replaceAll('\r\n ', '')).toContain('x'.repeat(200_000));
   });
 
+  it('refuses an address with angle brackets, which it cannot deliver or bounce to', async () => {
+    const client = await greet();
+    expect(await client.say('MAIL FROM:<"a<b>"@x.test>')).toMatch(/^501 /);
+    expect(await client.say('MAIL FROM:<"a b"@x.test>')).toMatch(/^250 /);
+    expect(await client.say('RCPT TO:<"a>"@ours.test>')).toMatch(/^501 /);
+    client.end();
+  });
+
   it('logs each rejection in the mail log', async () => {
     const client = await greet('EHLO pc', '192.0.2.9');
     await client.say('MAIL FROM:<a b@x.test>');

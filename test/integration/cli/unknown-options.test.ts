@@ -28,6 +28,8 @@ it('every subcommand for jobs and mail refuses an unknown option by name', async
 
 it.each([
   ['jobs drop a b', 'too many arguments'],
+  ['queue retyr', `unknown command 'retyr' (did you mean "retry"?)`],
+  ['smtp logins ad ann', `unknown command 'ad' (did you mean "add"?)`],
   ['queue flush example.net', 'too many arguments'],
   ['queue delete --older 7d --older 1s', '--older is given twice'],
   ['jobs delete a --state dead --state ready', '--state is given twice'],

@@ -152,7 +152,8 @@ class MailConnection extends SMTPConnection {
     const [, verb = '', text = ''] = /^\s*(\w+\s+\w+)\s*:(.*)$/s.exec(command.toString()) ?? [];
     if (verb.replace(/\s+/, ' ').toLowerCase() !== name) return false;
     const path = readPath(text);
-    if (path === null) return false;
+    // A quoted local part may contain angle brackets, but delivery refuses them, also in a bounce.
+    if (path === null || /[<>]/.test(path.address)) return false;
     const parsed = super._parseAddressCommand(name, `${name}:<> ${path.rest}`);
     return parsed === false ? false : { ...parsed, address: path.address };
   }
