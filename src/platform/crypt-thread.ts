@@ -3,7 +3,7 @@
 
 import { once } from 'node:events';
 import { Worker } from 'node:worker_threads';
-import pLimit from 'p-limit';
+import { concurrencyLimit } from '../base/concurrency-limit.js';
 
 export type CryptScheme = 'bcrypt' | 'sha-crypt' | 'md5-crypt' | 'argon2';
 
@@ -13,7 +13,7 @@ export interface CryptRequest {
   readonly hash: string;
 }
 
-const workerLock = pLimit(1);
+const workerLock = concurrencyLimit(1);
 let worker: Worker | null = null;
 
 /** Rejects if the thread crashes; the next call starts a new one. */

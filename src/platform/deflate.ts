@@ -2,10 +2,10 @@
 
 import { promisify } from 'node:util';
 import { constants, deflateRaw, deflateRawSync, inflateRawSync, type ZlibOptions } from 'node:zlib';
-import pLimit from 'p-limit';
+import { concurrencyLimit } from '../base/concurrency-limit.js';
 
 /** The log's writes and syncs share the four threads of Node's pool, and must not wait for zlib. */
-const threadPoolPermits = pLimit(2);
+const threadPoolPermits = concurrencyLimit(2);
 /** With this much spare room, zlib finishes a block in one call. */
 const SPARE_BYTES = 512;
 

@@ -1,7 +1,7 @@
 // Merges the logins, DKIM keys, settings and suppressions of a backup into the running cluster, one
 // by one. Whatever the cluster or a running mail node knows is newer, and takes precedence.
 
-import pLimit from 'p-limit';
+import { concurrencyLimit } from '../../base/concurrency-limit.js';
 import { pluralize } from '../../base/quantities.js';
 import { type JobStore, nullIfDenied } from '../../client/jobs/store.js';
 import { decodeSuppression } from '../../mail/address/suppression-entry.js';
@@ -150,7 +150,7 @@ export class MailListRestore {
   ): Promise<string[]> {
     if (this.#isDryRun) return names;
     const summaries = savedHash(this.#backup, this.#keys[kind]);
-    const limit = pLimit(CONCURRENT_WRITES);
+    const limit = concurrencyLimit(CONCURRENT_WRITES);
     const write = (name: string): Promise<boolean> =>
       writeRecord(this.#store, this.#keys, kind, name, {
         expected: '',

@@ -2,7 +2,7 @@
 // of the first user. Password hashes are slow on purpose, so results are cached by a keyed hash.
 
 import { createHmac } from 'node:crypto';
-import pLimit from 'p-limit';
+import { concurrencyLimit } from '../../base/concurrency-limit.js';
 import { type Hashing, systemHashing } from '../../platform/hashing.js';
 import { RecentNames } from '../limits/recent-names.js';
 import { type PasswordHash, verifyPassword } from './password-hash.js';
@@ -27,7 +27,7 @@ export class UserList {
   readonly #decoyHash: PasswordHash | undefined;
   readonly #lastValidFingerprints = new Map<string, string>();
   readonly #rejectedFingerprints = new RecentNames(WRONG_GUESSES_CACHED);
-  readonly #hashSemaphore = pLimit(HASH_CONCURRENCY);
+  readonly #hashSemaphore = concurrencyLimit(HASH_CONCURRENCY);
   readonly #hashing: Hashing;
 
   constructor(users: readonly AuthUser[], hashing = systemHashing) {
@@ -77,8 +77,7 @@ export class UserList {
     if (this.#lastValidFingerprints.get(name) === fingerprint) return true;
     const hash = this.#hashByUser.get(name) ?? this.#decoyHash;
     if (hash === undefined || this.#rejectedFingerprints.has(fingerprint)) return false;
-    const { activeCount, pendingCount } = this.#hashSemaphore;
-    if (activeCount + pendingCount >= HASH_CONCURRENCY + CHECKS_WAITING_MAX) return null;
+    if (this.#hashSemaphore.taskCount >= HASH_CONCURRENCY + CHECKS_WAITING_MAX) return null;
     const isMatch = await this.#hashSemaphore(() => verifyPassword(password, hash, this.#hashing));
     const isCorrect = isMatch && this.#hashByUser.get(name) === hash;
     if (isCorrect) this.#lastValidFingerprints.set(name, fingerprint);

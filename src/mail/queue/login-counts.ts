@@ -4,7 +4,7 @@
 //   <q>logins:<day>         hash, login -> its counts in the order of LOGIN_OUTCOMES; Unix days
 //   <q>logins:batch:<id>    string, the number of the last batch that a LoginCounter has saved
 
-import pLimit from 'p-limit';
+import { concurrencyLimit } from '../../base/concurrency-limit.js';
 import { scanHash } from '../../client/jobs/hash-scan.js';
 import { script } from '../../client/jobs/lua.js';
 import { entropyOf, type JobStore, storeTime } from '../../client/jobs/store.js';
@@ -111,8 +111,8 @@ export async function readLoginStats(
       }
     }
   };
-  const inTurn = pLimit(CONCURRENT_DAYS);
-  await Promise.all(keys.map(({ key }, ago) => inTurn(addDay, key, ago)));
+  const inTurn = concurrencyLimit(CONCURRENT_DAYS);
+  await Promise.all(keys.map(({ key }, ago) => inTurn(() => addDay(key, ago))));
   const ranked = [...byLogin.values()].sort(
     (a, b) => b.sent - a.sent || (a.login < b.login ? -1 : 1),
   );

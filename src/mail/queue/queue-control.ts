@@ -1,8 +1,8 @@
 // Queue inspection and administration for helios-cli and the HTTP APIs. Bodies are read only on
 // request.
 
-import pLimit from 'p-limit';
 import { actionText } from '../../base/audit-text.js';
+import { concurrencyLimit } from '../../base/concurrency-limit.js';
 import { classifyReply } from '../../base/error-replies.js';
 import { OperationalError } from '../../base/errors.js';
 import { checkIdentifier, DATA_BYTES_MAX } from '../../client/jobs/job.js';
@@ -294,7 +294,7 @@ export class QueueControl {
     onRefused?: OnResendRefused,
   ): Promise<boolean[]> {
     if (what === 'resend') {
-      const limit = pLimit(CONCURRENT_RESENDS);
+      const limit = concurrencyLimit(CONCURRENT_RESENDS);
       return Promise.all(
         ids.map((id) => limit(() => this.#resender.resend(id, choice, onRefused))),
       );

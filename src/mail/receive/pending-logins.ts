@@ -2,7 +2,7 @@
 // verified, so parallel guesses cannot exceed the limit of failed logins. Logins run in parallel
 // while that limit has room, and otherwise wait, so that valid ones never reach it.
 
-import pLimit from 'p-limit';
+import { concurrencyLimit } from '../../base/concurrency-limit.js';
 import type { Receipt } from '../limits/limits.js';
 import { SmtpReply } from '../smtp-reply.js';
 
@@ -18,8 +18,8 @@ export class PendingLogins {
   /** The number of calls that use this object. */
   callers = 0;
   /** A client gets one password hash at a time. Its other logins then find the result cached. */
-  readonly hashing = pLimit(1);
-  readonly #charging = pLimit(1);
+  readonly hashing = concurrencyLimit(1);
+  readonly #charging = concurrencyLimit(1);
   readonly #guesses = new Map<string, Guess>();
   /** How many more guesses may be charged while others are running. */
   #spare = 0;

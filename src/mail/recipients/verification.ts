@@ -2,7 +2,7 @@
 // share the results in `<ns>recipient:<address>`. A positive result is refreshed after a day, and
 // stays valid while the next hop is unavailable.
 
-import pLimit from 'p-limit';
+import { concurrencyLimit } from '../../base/concurrency-limit.js';
 import { reasonOf } from '../../base/errors.js';
 import { LogLimiter } from '../../base/log-limiter.js';
 import type { StoreCalls } from '../../client/connection/call-policy.js';
@@ -61,7 +61,7 @@ export class RecipientVerification {
   /** Unresponsive destinations, with the error and the end of their cooldown. */
   readonly #unresponsive = new Map<string, { readonly reason: string; readonly until: number }>();
   readonly #logLimiter = new LogLimiter();
-  readonly #probeSlots = pLimit(PROBE_CONCURRENCY);
+  readonly #probeSlots = concurrencyLimit(PROBE_CONCURRENCY);
 
   constructor(options: VerificationOptions) {
     this.#options = options;
@@ -94,8 +94,7 @@ export class RecipientVerification {
 
   async #queueProbe(address: string, recipient: string): Promise<VerificationResult> {
     const to = this.#options.destinationOf(recipient);
-    const { activeCount, pendingCount } = this.#probeSlots;
-    if (activeCount + pendingCount >= PROBE_CONCURRENCY + QUEUED_PROBES_MAX) {
+    if (this.#probeSlots.taskCount >= PROBE_CONCURRENCY + QUEUED_PROBES_MAX) {
       return { is: 'unsure', reason: 'too many verifications are pending' };
     }
     return this.#probeSlots(() => this.#probe(to, address, recipient));

@@ -1,7 +1,7 @@
 // Handles the reports that arrive for a return domain. One that quotes the token of a delivery
 // becomes a `bounced` or a `complained` event. The others are listed separately.
 
-import pLimit from 'p-limit';
+import { concurrencyLimit } from '../../base/concurrency-limit.js';
 import { reasonOf } from '../../base/errors.js';
 import type { Logger } from '../../observe/logger.js';
 import type { Clock } from '../../platform/clock.js';
@@ -79,7 +79,7 @@ export const NOT_NOW = new SmtpReply(
 
 export class ReportHandler {
   readonly #parts: ReportHandlerParts;
-  readonly #lookups = pLimit(CONCURRENT_LOOKUPS);
+  readonly #lookups = concurrencyLimit(CONCURRENT_LOOKUPS);
 
   constructor(parts: ReportHandlerParts) {
     this.#parts = parts;

@@ -1,7 +1,7 @@
 // Recognizes mail for a return address that a next hop has routed back to these nodes. Anybody can
 // write a queue ID into a header, and so does another cluster, so only the history proves a pass.
 
-import pLimit from 'p-limit';
+import { concurrencyLimit } from '../../base/concurrency-limit.js';
 import type { Logger } from '../../observe/logger.js';
 import { mailboxKey } from '../address/table-lookup.js';
 import type { MailEvent } from '../history/history-types.js';
@@ -26,7 +26,7 @@ const NEVER_SENT: readonly string[] = ['bounced', 'expired', 'deleted', 'discard
 /** The methods take the beginning of a message, and reject if the store is unavailable. */
 export class ReturnedMail {
   readonly #parts: ReturnedMailParts;
-  readonly #lookups = pLimit(CONCURRENT_LOOKUPS);
+  readonly #lookups = concurrencyLimit(CONCURRENT_LOOKUPS);
 
   constructor(parts: ReturnedMailParts) {
     this.#parts = parts;

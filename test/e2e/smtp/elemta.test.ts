@@ -82,9 +82,7 @@ it('rate limiter commands get the same replies as from Valkey', async () => {
   expect(await hit(members[1]!, now, '002')).toEqual([0, 1, 1, 1]);
   expect(await hit(members[2]!, now + 61, '001')).toEqual([2, 0, 1, 1]);
   const left = [`req_${now + 61}_001`, String(now + 61)];
-  expect(await agreedReply((member) => member.call('ZRANGE', key, 0, -1, 'WITHSCORES'))).toEqual([
-    left,
-  ]);
+  expect(await agreedReply((member) => member.zrange(key, '0', '-1', 'WITHSCORES'))).toEqual(left);
   expect(await agreedReply((member) => member.zcard(key))).toBe(1);
 });
 

@@ -1,8 +1,8 @@
 // `smtp domains`: manages the DKIM keys that all mail nodes share, and checks the DNS records.
 
 import { readFileSync } from 'node:fs';
-import pLimit from 'p-limit';
 import { actionText } from '../../../base/audit-text.js';
+import { concurrencyLimit } from '../../../base/concurrency-limit.js';
 import { reasonOf } from '../../../base/errors.js';
 import { asciiText } from '../../../base/text-encoding.js';
 import {
@@ -166,7 +166,7 @@ async function checkDomains({ session, args, given }: CliCall): Promise<Answer> 
   );
   if (names.length + broken.length === 0)
     throw new CliError('no domain has a DKIM key; name a domain, or run "smtp domains add"');
-  const limit = pLimit(CONCURRENT_CHECKS);
+  const limit = concurrencyLimit(CONCURRENT_CHECKS);
   const checkOne = async (name: string) => {
     const checks = await checker.check(name);
     const domain = stored.find((each) => each.name === name);
