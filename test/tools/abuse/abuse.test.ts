@@ -6,7 +6,7 @@ import { runCompiled } from '../../harness/programs.js';
 
 const RUN_MS_MAX = 300_000;
 
-const ROWS = ['elements, second call', 'largest value at a follower', 'returns', '30 MB'];
+const ROWS = ['elements (second call)', 'largest value at a follower', 'returns', '30 MB'];
 
 it('well-behaved clients are served alongside abusive ones', { timeout: RUN_MS_MAX }, async () => {
   const args = ['--scale', '0.01', '--only', ROWS.join(',')];

@@ -54,8 +54,8 @@ function script(name: string, data: NonNullable<Abuse['data']>, call: string): A
     for (const { port } of context.followers) await ask(port, 'GET none', FIRST_CALL_MS_MAX);
   };
   return [
-    { name: `script: ${name}, first call`, data, run, waitMsMax: FIRST_CALL_MS_MAX },
-    { name: `script: ${name}, second call`, data, before, run, waitMsMax: REPEATED_CALL_MS_MAX },
+    { name: `script: ${name} (first call)`, data, run, waitMsMax: FIRST_CALL_MS_MAX },
+    { name: `script: ${name} (second call)`, data, before, run, waitMsMax: REPEATED_CALL_MS_MAX },
   ];
 }
 

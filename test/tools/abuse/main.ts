@@ -17,7 +17,7 @@ import { send } from './load-clients.js';
 
 const WAIT_MS_MAX = 1000;
 const REDIS_FACTOR = 1.5;
-const NAME_WIDTH = 52;
+const NAME_WIDTH = 54;
 
 const { values } = parseArgs({
   options: {
