@@ -113,7 +113,7 @@ async function redisPy(mode: Mode, ports: readonly number[]): Promise<Writers> {
     finish: async () => {
       child.stdin!.end('finish\n');
       const { value } = await lines.next();
-      return JSON.parse(value) as Outcome;
+      return JSON.parse(value!) as Outcome;
     },
   };
 }
