@@ -163,7 +163,7 @@ const SECTIONS = {
     [
       'performance-page',
       "measures and rewrites the manual's figures",
-      program('tools/performance-page/main'),
+      `npm ci --prefix ${CLIENTS} && ${program('tools/performance-page/main')}`,
     ],
     ['picture', "takes the manual's dashboard screenshot", program('tools/picture/main')],
     [
