@@ -1,6 +1,6 @@
 // Limits how many tasks run at once.
 
-// The default export of this ES module is lost in the CommonJS bundles of applications.
+// A default import of this ES module fails when an application bundles Helios as CommonJS.
 import { limitFunction } from 'p-limit';
 
 type Task<Result> = () => Result | Promise<Result>;

@@ -250,7 +250,7 @@ export class StoreClients {
       maxRetriesPerRequest: 0,
       enableOfflineQueue: false,
       autoResendUnfulfilledCommands: false,
-      // A handoff would override the choice of hosts, and a notification the timeouts.
+      // Notifications would redirect the client to another host, and extend its timeouts.
       maintNotifications: 'disabled',
       maxLoadingRetryTime: TIMES.retryMax,
       keepAlive: TIMES.keepAlive,
