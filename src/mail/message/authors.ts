@@ -1,7 +1,7 @@
 // Reads the entries of a From field.
 
 import parseAddresses, { type MailboxAddress } from 'nodemailer/lib/addressparser';
-import { spellOutAt, visibleMailboxes } from './visible-mailboxes.js';
+import { spellOutAt, textsInAngleBrackets, visibleMailboxes } from './visible-mailboxes.js';
 
 const QUOTED_ADDRESS = /^"([\w.+-]+@[\w.-]+)"$/;
 
@@ -18,6 +18,7 @@ export function parseAuthors(field: string): MailboxAddress[] {
 function apparentAddress(entry: string): string {
   const visible = [...new Set(visibleMailboxes(entry))];
   if (visible.length === 1) return visible[0]!;
-  const bracketed = visible.find((each) => entry.includes(`<${each}>`));
+  const inBrackets = new Set(textsInAngleBrackets(entry));
+  const bracketed = visible.find((each) => inBrackets.has(each));
   return bracketed ?? QUOTED_ADDRESS.exec(entry)?.[1] ?? '';
 }

@@ -10,7 +10,7 @@ const IN_ANGLE_BRACKETS = /<([^<>]*)>/g;
 const BEFORE_ONLY_BRACKETS = /^[^<>]*(?=<[^<>]*>\s*$)/;
 /** The word "at" in `Ann @ St. Mary` or `Backup @ 03:00`: no domain follows it. */
 const AT_AS_A_WORD = /(?: @|@(?= ))(?! ?(?:\[|[^\s,;:]+(?:(?: ?\.| \. )\p{L}|\. \p{Ll})))/gu;
-const COMPLETE_ADDRESS = /.@(?:\[|[^.]*\.[^.])/;
+const COMPLETE_ADDRESS = /.@(?:\[|[^.@]*\.[^.])/;
 
 /** `field` is the value of the field. The result may have duplicates, and invalid addresses. */
 export function visibleMailboxes(field: string): string[] {
@@ -29,10 +29,14 @@ export function visibleMailboxes(field: string): string[] {
     ...wordsWithAt(text.slice(before.length)),
   ];
   // A server completes `<bob>` with its own domain.
-  const bare = [...text.matchAll(IN_ANGLE_BRACKETS)]
-    .map(([, inner = '']) => inner.trim())
+  const bare = textsInAngleBrackets(text)
+    .map((inner) => inner.trim())
     .filter((inner) => inner !== '' && !inner.includes('@'));
   return [...words, ...bare];
+}
+
+export function textsInAngleBrackets(field: string): string[] {
+  return Array.from(field.matchAll(IN_ANGLE_BRACKETS), ([, inner = '']) => inner);
 }
 
 /** Replaces each `@` that is only a word of the display name. */
