@@ -1,3 +1,5 @@
+// The author of a From field that the address parser rejects.
+
 import { expect, test } from 'vitest';
 import { parseAuthors } from '../../../../src/mail/message/authors.js';
 
