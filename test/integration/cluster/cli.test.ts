@@ -122,7 +122,7 @@ describe('a command that succeeds', () => {
 
   it('status and doctor at a removed node say so after its restart', async () => {
     const four = daemons[3]!;
-    const isRemoved = async () => (await ask(four.port, 'INFO raft')).includes('removed');
+    const isRemoved = async () => (await ask(four.port, 'RAFT.READY')).includes('was removed');
     await eventually('node-4 knows of its removal', isRemoved);
     await four.end('SIGTERM');
     await four.start();
