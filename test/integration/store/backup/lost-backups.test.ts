@@ -1,6 +1,6 @@
 // The schedule notices when its target loses files, and agrees with `restore` and `backup verify`.
 
-import { readdirSync, rmSync, statSync, truncateSync } from 'node:fs';
+import { readdirSync, renameSync, rmSync, statSync, truncateSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it, onTestFinished } from 'vitest';
 import { newBackupKey } from '../../../../src/cli/admin/backup-keys.js';
@@ -22,6 +22,7 @@ let target: Directory;
 let group: NodeGroup;
 let node: TestNode;
 let isReadOnly: boolean;
+let beforeSync: (path: string) => void;
 let restores = 0;
 
 beforeEach(async () => {
@@ -34,10 +35,15 @@ beforeEach(async () => {
     if (isReadOnly && path.startsWith(target.title)) throw new Error('the share is read-only');
     await disk.makeDirectory(path);
   };
+  beforeSync = () => {};
+  const syncDirectory = (path: string): Promise<void> => {
+    beforeSync(path);
+    return disk.syncDirectory(path);
+  };
   const args = [`-backup-to=${target.title}`, '-backup-log-interval=20ms', '-backup-keep=1'];
   group = await NodeGroup.start(1, args, () => ({
     ...systemPlatform,
-    disk: { ...disk, makeDirectory },
+    disk: { ...disk, makeDirectory, syncDirectory },
   }));
   node = group.nodes[0]!;
 });
@@ -66,8 +72,23 @@ const verify = () => cli(['backup', 'verify', `--from=${target.title}`]);
 const logged = (event: string): number =>
   node.log.lines.filter((line) => line.startsWith(event)).length;
 
+/** A rename is atomic, whereas a removal fails if the schedule creates a file meanwhile. */
+const loseLocation = () => renameSync(target.title, `${target.title}-lost`);
+
+async function expectRecovery(keys: number): Promise<void> {
+  await eventually('a restore', async () =>
+    (await restore()).out.includes(`Restored ${keys} keys`),
+  );
+  // A running write or survey notices the loss before the check of the next round does.
+  const reports = [logged('A backup has lost files'), logged('Backups cannot be restored')];
+  expect(Math.max(...reports), node.log.lines.join('\n')).toBe(1);
+  await eventually('the status', async () =>
+    (await node.client.info('persistence')).includes('backup_last_status:ok'),
+  );
+}
+
 const LOSSES: Readonly<Record<string, (backup: StoredBackup) => void>> = {
-  'the whole location': () => rmSync(target.title, { recursive: true }),
+  'the whole location': loseLocation,
   'backup.json': ({ title }) => rmSync(`${title}/backup.json`),
   'a part of the snapshot': ({ title }) => truncateSync(`${title}/snapshot.rdb`, 10),
   'a segment in the middle': ({ title, pieces }) => rmSync(`${title}/${pieces.at(-2)!.name}`),
@@ -82,13 +103,21 @@ it.each(Object.keys(LOSSES))(
   'an idle cluster is restorable again after losing %s',
   async (what) => {
     LOSSES[what]!(await grownBackup());
-    await eventually('a restore', async () => (await restore()).out.includes('Restored 3 keys'));
-    expect(logged('A backup has lost files')).toBe(1);
-    await eventually('the status', async () =>
-      (await node.client.info('persistence')).includes('backup_last_status:ok'),
-    );
+    await expectRecovery(3);
   },
 );
+
+it('takes a new backup if the whole location is lost in the middle of a write', async () => {
+  const { title } = await grownBackup();
+  beforeSync = (path) => {
+    if (path !== title) return;
+    beforeSync = () => {};
+    loseLocation();
+  };
+  await node.client.set('d', '1');
+  await eventually('the write fails', () => logged('Backup failed') === 1);
+  await expectRecovery(4);
+});
 
 it.each(['clear', 'encrypted'])(
   'a restart takes a new %s backup only if a file was truncated meanwhile',
@@ -152,7 +181,7 @@ it('takes one backup and reports nothing while no file is lost', async () => {
 it('doctor reports an emptied location that takes no new backup', async () => {
   await grownBackup();
   isReadOnly = true;
-  rmSync(target.title, { recursive: true });
+  loseLocation();
   await doctorReports(
     node.client.options.port!,
     1,
