@@ -1,22 +1,19 @@
 // Commands whose clients gave up on a frozen member do not run when that member resumes.
 // test/sim/cluster/abandoned-writes.ts covers partitions and delayed links.
 
-import { afterEach, beforeEach, expect, test } from 'vitest';
+import { expect, onTestFinished, test } from 'vitest';
 import { Cluster } from '../../harness/cluster.js';
 import { FREE_HTTP_PORT, httpPort } from '../../harness/http-api.js';
 import { RawClient } from '../../harness/raw-client.js';
 import { ask, raftInfo } from '../../harness/resp-client.js';
 import { eventually, sleep } from '../../harness/waiting.js';
 
-const WRITE_TIMEOUT_MS = 3000;
-let cluster: Cluster;
-
-beforeEach(async () => {
-  cluster = await Cluster.start(3, [`-write-timeout=${WRITE_TIMEOUT_MS}ms`, FREE_HTTP_PORT]);
+async function startCluster(writeTimeoutMs: number) {
+  const cluster = await Cluster.start(3, [`-write-timeout=${writeTimeoutMs}ms`, FREE_HTTP_PORT]);
+  onTestFinished(() => cluster.stop());
   await cluster.ready();
-});
-
-afterEach(() => cluster.stop());
+  return cluster;
+}
 
 async function connected(port: number) {
   const client = new RawClient(port).lines('PING');
@@ -31,6 +28,9 @@ function write(port: number, line: string) {
 test.each(['leader', 'follower'])(
   'a resumed %s serves only clients that still wait',
   async (role) => {
+    // The waiting write must outlast the reading of the backlog: seconds on a busy machine.
+    const writeTimeoutMs = 10_000;
+    const cluster = await startCluster(writeTimeoutMs);
     const leader = await cluster.leader();
     const frozen = role === 'leader' ? leader : cluster.others(leader)[0]!;
     const { port } = cluster.others(frozen)[0]!;
@@ -48,7 +48,7 @@ test.each(['leader', 'follower'])(
     leaving.push(new RawClient(frozen.port).send('SET order pending\r\n'.repeat(30_000)));
     leaving.at(-1)!.socket.end();
     waiting.lines('INCR served');
-    await sleep(WRITE_TIMEOUT_MS);
+    await sleep(writeTimeoutMs);
     await write(port, 'SET order paid');
     expect((await raftInfo(port)).raft_leader).not.toBe(frozen.id);
     frozen.resume();
@@ -73,6 +73,8 @@ function putRequest(value: string): string {
 }
 
 test.each(['leader', 'follower'])('a resumed %s drops abandoned HTTP requests', async (role) => {
+  const writeTimeoutMs = 3000;
+  const cluster = await startCluster(writeTimeoutMs);
   const leader = await cluster.leader();
   const frozen = role === 'leader' ? leader : cluster.others(leader)[0]!;
   const { port } = cluster.others(frozen)[0]!;
@@ -84,7 +86,7 @@ test.each(['leader', 'follower'])('a resumed %s drops abandoned HTTP requests', 
   const leaving = [keptAlive];
   for (let i = 0; i < 480; i++) leaving.push(new RawClient(httpPort(frozen)));
   for (const client of leaving) client.send(putRequest('pending')).socket.end();
-  await sleep(WRITE_TIMEOUT_MS);
+  await sleep(writeTimeoutMs);
   await write(port, 'SET order paid');
   frozen.resume();
 
