@@ -11,6 +11,7 @@ import {
 import { limitClients, RESP_REFUSAL } from './descriptors.js';
 import { DirectWriter, readFrom, unsentBytes } from './direct-io.js';
 import { LISTEN_BACKLOG } from './listen.js';
+import { WriteBacklog } from './write-backlog.js';
 
 export type { Socket };
 
@@ -79,11 +80,15 @@ export interface Net {
   connect(to: { host: string; port: number }, opened: () => void): Connection;
 }
 
+/** Strings from this length on are sent in pieces. */
+const LONG_TEXT_CHARS = 512 * 1024;
+
 /** A connection over a socket, with or without TLS. */
 export class SocketConnection implements Connection {
   readonly #socket: Socket;
   #writer: DirectWriter | null;
-  /** True if the Node stream may still have buffered output. */
+  #backlog: WriteBacklog | null = null;
+  /** True if the Node stream or the backlog may still have buffered output. */
   #hasStreamOutput = false;
   readonly remote: string;
   readonly local: string;
@@ -108,13 +113,17 @@ export class SocketConnection implements Connection {
   get pendingBytes(): number {
     const direct = this.#writer?.pendingBytes ?? 0;
     if (!this.#hasStreamOutput) return direct;
-    const bytes = this.#socket.writableLength;
+    const bytes = this.#socket.writableLength + this.#backlogBytes;
     this.#hasStreamOutput = bytes > 0;
     return direct + bytes;
   }
 
   get unsentBytes(): number {
-    return unsentBytes(this.#socket);
+    return unsentBytes(this.#socket) + this.#backlogBytes;
+  }
+
+  get #backlogBytes(): number {
+    return this.#backlog?.bytes ?? 0;
   }
 
   get isBroken(): boolean {
@@ -128,7 +137,19 @@ export class SocketConnection implements Connection {
     if (isText && this.pendingBytes === 0 && this.#writer?.write(data)) return true;
     if (!this.#socket.writable) return true;
     this.#hasStreamOutput = true;
+    if (this.#backlogBytes > 0 || (isText && this.#sendsInPieces(data))) {
+      this.#backlog ??= new WriteBacklog(this.#socket);
+      return this.#backlog.write(data);
+    }
     return isText ? this.#socket.write(data, 'latin1') : this.#socket.write(data);
+  }
+
+  /**
+   * TLS would send only one piece per turn. Without `allowHalfOpen`, the peer's FIN would end the
+   * socket before the last piece.
+   */
+  #sendsInPieces({ length }: string): boolean {
+    return length >= LONG_TEXT_CHARS && this.#writer !== null && this.#socket.allowHalfOpen;
   }
 
   get canTryWrite(): boolean {
@@ -144,7 +165,8 @@ export class SocketConnection implements Connection {
     this.#hasStreamOutput = true;
     this.#socket.cork();
     let hasRoom = true;
-    for (const buffer of buffers) hasRoom = this.#socket.write(buffer);
+    const target = this.#backlogBytes > 0 ? this.#backlog! : this.#socket;
+    for (const buffer of buffers) hasRoom = target.write(buffer);
     this.#socket.uncork();
     return hasRoom;
   }
@@ -158,7 +180,9 @@ export class SocketConnection implements Connection {
   }
 
   onDrain(run: () => void): void {
-    this.#socket.on('drain', run);
+    this.#socket.on('drain', () => {
+      if (this.#backlogBytes === 0) run();
+    });
   }
 
   onEnd(run: () => void): void {
@@ -179,6 +203,7 @@ export class SocketConnection implements Connection {
 
   end(): void {
     this.#writer = null;
+    this.#backlog?.flush();
     this.#socket.end();
   }
 

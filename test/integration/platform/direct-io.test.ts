@@ -4,6 +4,7 @@
 import { once } from 'node:events';
 import { connect, Socket } from 'node:net';
 import { afterEach, describe, expect, it, vi } from 'vitest';
+import { Rng } from '../../../src/base/rng.js';
 import { DirectWriter, readFrom } from '../../../src/platform/direct-io.js';
 import { systemKeys } from '../../../src/platform/member-keys.js';
 import { TlsMemberNet } from '../../../src/platform/member-net.js';
@@ -41,6 +42,61 @@ function textOf(client: Socket): Promise<string> {
     client.on('end', () => resolve(text));
   });
 }
+
+describe('a long string', () => {
+  const LONG = Array.from({ length: 2_000_000 }, (_, i) => `${i}\xff`).join('');
+
+  it('keeps its place among other writes, and is complete before the end', async () => {
+    const { client, connection } = await connectPair();
+    const received = textOf(client);
+    const rng = new Rng(1);
+    let expected = '';
+    for (let i = 0; i < 200; i++) {
+      const text = i % 50 === 49 ? LONG : LONG.slice(i, i + rng.below(2 ** rng.below(22)));
+      const kind = i % 50 === 49 ? 0 : rng.below(4);
+      if (kind < 2) connection.write(text);
+      else if (kind === 2) connection.write(Buffer.from(text, 'latin1'));
+      else connection.writev([Buffer.from(text, 'latin1'), Buffer.alloc(0)]);
+      expected += text;
+      if (i < 199 && rng.below(3) === 0) await new Promise(setImmediate);
+    }
+    connection.end();
+    expect((await received) === expected).toBe(true);
+  });
+
+  it('counts as pending until the kernel has it, and drains only then', async () => {
+    const { client, connection } = await connectPair();
+    const drained = new Promise((resolve) =>
+      connection.onDrain(() => resolve(connection.pendingBytes)),
+    );
+    expect(connection.write(LONG + LONG)).toBe(false);
+    expect(connection.pendingBytes).toBeGreaterThan(LONG.length);
+    expect(connection.unsentBytes).toBeGreaterThan(LONG.length);
+    client.resume();
+    expect(await drained).toBeLessThanOrEqual(64 * 1024);
+  });
+
+  it('reaches a peer that has half-closed', async () => {
+    const { client, connection } = await connectPair();
+    connection.onData(() => {});
+    connection.write(LONG);
+    client.end();
+    await new Promise<void>((resolve) => connection.onEnd!(resolve));
+    const received = textOf(client);
+    await eventually('all is sent', () => connection.pendingBytes === 0);
+    connection.end();
+    expect((await received) === LONG).toBe(true);
+  });
+
+  it('never counts as sent if the peer resets the connection', async () => {
+    const { client, connection } = await connectPair();
+    connection.write(LONG + LONG);
+    client.resetAndDestroy();
+    await new Promise((resolve) => connection.onClose(resolve));
+    expect(connection.isBroken).toBe(true);
+    expect(connection.pendingBytes).toBeGreaterThan(0);
+  });
+});
 
 describe('a connection', () => {
   it('sends all that is written to a client that does not read, in order', async () => {

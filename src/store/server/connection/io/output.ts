@@ -115,7 +115,7 @@ export class Output {
       } else if (typeof reply === 'string' && this.#mayStage(reply.length)) {
         this.#stage(`$${reply.length}\r\n`, reply, '\r\n');
       } else if (typeof reply === 'string' && reply.length >= LONG_REPLY_BYTES) {
-        this.#appendUnstaged(reply);
+        this.#appendLongString(reply);
       } else {
         this.#appendText(encodeReply(reply, this.#owner.protocol));
       }
@@ -142,6 +142,20 @@ export class Output {
     const long = encodeLongReply(reply, protocol);
     if (long === null) this.#appendText(encodeReply(reply, protocol));
     else this.#appendBuffers(long);
+  }
+
+  /** Passes the string on as it is, so that the connection can send it without a copy. */
+  #appendLongString(text: string): void {
+    if (this.#paused !== null) {
+      this.#appendUnstaged(text);
+      return;
+    }
+    this.flush();
+    const parts = [`$${text.length}\r\n`, text, '\r\n'];
+    const size = parts.reduce((sum, { length }) => sum + length, 0);
+    if (!this.#admit(size)) return;
+    for (const part of parts) this.#connection.write(part);
+    this.#applyBackpressure(size);
   }
 
   #mayStage(bytes: number): boolean {
