@@ -80,8 +80,8 @@ export interface Net {
   connect(to: { host: string; port: number }, opened: () => void): Connection;
 }
 
-/** Strings from this length on are sent in pieces. */
-const LONG_TEXT_CHARS = 512 * 1024;
+/** Strings from this length on are sent in pieces. For shorter ones, a single write is faster. */
+const LONG_TEXT_CHARS = 1_000_000;
 
 /** A connection over a socket, with or without TLS. */
 export class SocketConnection implements Connection {
