@@ -113,7 +113,7 @@ export class SocketConnection implements Connection {
   get pendingBytes(): number {
     const direct = this.#writer?.pendingBytes ?? 0;
     if (!this.#hasStreamOutput) return direct;
-    const bytes = this.#socket.writableLength + this.#backlogBytes;
+    const bytes = this.#backlog?.pendingBytes ?? this.#socket.writableLength;
     this.#hasStreamOutput = bytes > 0;
     return direct + bytes;
   }
@@ -123,7 +123,7 @@ export class SocketConnection implements Connection {
   }
 
   get #backlogBytes(): number {
-    return this.#backlog?.bytes ?? 0;
+    return this.#backlog?.waitingBytes ?? 0;
   }
 
   get isBroken(): boolean {

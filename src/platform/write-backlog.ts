@@ -9,10 +9,11 @@ const PIECE_CHARS = 64 * 1024;
 
 /** The long strings that wait for a socket, and everything that was written after them. */
 export class WriteBacklog {
-  /** Bytes that the socket has not been given yet. */
-  bytes = 0;
   readonly #socket: Socket;
   readonly #parts = new RingBuffer<string | Uint8Array>();
+  /** The size of all parts, and how much of the first one the socket has been given. */
+  #bytes = 0;
+  #offset = 0;
 
   constructor(socket: Socket) {
     this.#socket = socket;
@@ -20,17 +21,20 @@ export class WriteBacklog {
     socket.prependListener('drain', () => this.#fillSocket());
   }
 
+  /** Bytes that the socket has not been given yet. */
+  get waitingBytes(): number {
+    return this.#bytes - this.#offset;
+  }
+
+  /** Includes the socket's buffer. A string counts in full while a part of it keeps it in memory. */
+  get pendingBytes(): number {
+    return this.waitingBytes + Math.max(this.#offset, this.#socket.writableLength);
+  }
+
   /** Queues bytes, or a string as latin1. Returns false if a drain event will follow. */
   write(data: string | Uint8Array): boolean {
-    this.bytes += data.length;
-    if (typeof data !== 'string') {
-      this.#parts.push(data);
-    } else {
-      // A slice refers to its string, and copies nothing.
-      for (let at = 0; at < data.length; at += PIECE_CHARS) {
-        this.#parts.push(data.slice(at, at + PIECE_CHARS));
-      }
-    }
+    this.#bytes += data.length;
+    this.#parts.push(data);
     this.#fillSocket();
     return !this.#socket.writableNeedDrain;
   }
@@ -49,8 +53,15 @@ export class WriteBacklog {
   }
 
   #writeNext(): void {
-    const part = this.#parts.shift()!;
-    this.bytes -= part.length;
-    this.#socket.write(part, 'latin1');
+    const part = this.#parts.peek()!;
+    const from = this.#offset;
+    const piece = typeof part === 'string' ? part.slice(from, from + PIECE_CHARS) : part;
+    this.#offset += piece.length;
+    if (this.#offset === part.length) {
+      this.#parts.shift();
+      this.#bytes -= part.length;
+      this.#offset = 0;
+    }
+    this.#socket.write(piece, 'latin1');
   }
 }

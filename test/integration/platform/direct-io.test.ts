@@ -64,13 +64,14 @@ describe('a long string', () => {
     expect((await received) === expected).toBe(true);
   });
 
-  it('counts as pending until the kernel has it, and drains only then', async () => {
+  it('is pending in full until the kernel has all of it, and drains only then', async () => {
     const { client, connection } = await connectPair();
     const drained = new Promise((resolve) =>
       connection.onDrain(() => resolve(connection.pendingBytes)),
     );
     expect(connection.write(LONG + LONG)).toBe(false);
-    expect(connection.pendingBytes).toBeGreaterThan(LONG.length);
+    expect(connection.pendingBytes).toBe(2 * LONG.length);
+    expect(connection.unsentBytes).toBeLessThan(2 * LONG.length);
     expect(connection.unsentBytes).toBeGreaterThan(LONG.length);
     client.resume();
     expect(await drained).toBeLessThanOrEqual(64 * 1024);
