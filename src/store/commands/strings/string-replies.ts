@@ -4,6 +4,7 @@ import type { RowCell } from '../../keyspace/cell.js';
 import { ExternalString } from '../../keyspace/external-string.js';
 import { RawString } from '../../keyspace/raw-string.js';
 import type { StringValue } from '../../keyspace/value.js';
+import { LONG_REPLY_BYTES } from '../../resp/encoder.js';
 import { EncodedList, type Reply } from '../../resp/reply.js';
 import type { CommandContext } from '../spec.js';
 import { lengthOf, textOf } from '../typed-lookup.js';
@@ -34,6 +35,17 @@ export function rawRangeReply(
   if (end - start < COPIED_BYTES_MIN || context.inScript) return value.slice(start, end);
   const reply = new EncodedList('bulk');
   reply.addCell({ bytes: value.view(), start, end });
+  return reply;
+}
+
+/**
+ * A long string reply is sent without a copy. A slice would then keep its whole value in memory,
+ * uncounted, for as long as the client does not read. An EncodedList is copied.
+ */
+export function sliceReply(context: CommandContext, slice: string): Reply {
+  if (slice.length < LONG_REPLY_BYTES || context.inScript) return slice;
+  const reply = new EncodedList('bulk');
+  reply.addCell(slice);
   return reply;
 }
 

@@ -43,7 +43,13 @@ import {
   relativeExpiryUnit,
   setOptions,
 } from './set-options.js';
-import { admitString, rawRangeReply, stringCell, stringReply } from './string-replies.js';
+import {
+  admitString,
+  rawRangeReply,
+  sliceReply,
+  stringCell,
+  stringReply,
+} from './string-replies.js';
 import { throttleCommand } from './throttle.js';
 import { conditionHolds, isValueCondition, stringDigest } from './value-conditions.js';
 import {
@@ -295,7 +301,7 @@ function getrange(context: CommandContext, args: Args): Reply {
   if (value instanceof RawString) return rawRangeReply(context, value, start, end + 1);
   admitItem(context, end + 1 - start);
   if (Buffer.isBuffer(value)) return value.latin1Slice(start, end + 1);
-  return textOf(value).slice(start, end + 1);
+  return sliceReply(context, textOf(value).slice(start, end + 1));
 }
 
 function setrange(context: CommandContext, args: Args): Reply {
