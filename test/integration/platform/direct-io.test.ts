@@ -18,12 +18,12 @@ afterEach(async () => {
 });
 
 /** A client's socket, which does not read yet, and the server's connection to it. */
-async function connectPair(): Promise<{ client: Socket; connection: Connection }> {
+async function connectPair(halfOpen = true): Promise<{ client: Socket; connection: Connection }> {
   let accepted: (connection: Connection) => void = () => {};
   const waits = new Promise<Connection>((resolve) => {
     accepted = resolve;
   });
-  const at = { host: '127.0.0.1', port: 0, halfOpen: true };
+  const at = { host: '127.0.0.1', port: 0, halfOpen };
   const listener: Listener = await tcp.listen(at, accepted);
   closers.push(() => listener.close());
   const client = connect(listener.port, '127.0.0.1');
@@ -77,8 +77,8 @@ describe('a long string', () => {
     expect(await drained).toBeLessThanOrEqual(64 * 1024);
   });
 
-  it('reaches a peer that has half-closed', async () => {
-    const { client, connection } = await connectPair();
+  it.each([true, false])('reaches a peer that has half-closed (halfOpen: %s)', async (halfOpen) => {
+    const { client, connection } = await connectPair(halfOpen);
     connection.onData(() => {});
     connection.write(LONG);
     client.end();

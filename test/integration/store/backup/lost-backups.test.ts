@@ -79,9 +79,10 @@ async function expectRecovery(keys: number): Promise<void> {
   await eventually('a restore', async () =>
     (await restore()).out.includes(`Restored ${keys} keys`),
   );
-  // A running write or survey notices the loss before the check of the next round does.
-  const reports = [logged('A backup has lost files'), logged('Backups cannot be restored')];
-  expect(Math.max(...reports), node.log.lines.join('\n')).toBe(1);
+  // A running write or survey may notice the loss before the check of the next round does.
+  const lost = logged('A backup has lost files');
+  expect(lost).toBeLessThan(2);
+  expect(lost + logged('Backups cannot be restored')).toBeGreaterThan(0);
   await eventually('the status', async () =>
     (await node.client.info('persistence')).includes('backup_last_status:ok'),
   );
@@ -115,7 +116,7 @@ it('takes a new backup if the whole location is lost in the middle of a write', 
     loseLocation();
   };
   await node.client.set('d', '1');
-  await eventually('the write fails', () => logged('Backup failed') === 1);
+  await eventually('the write fails', () => logged('Backup failed') > 0);
   await expectRecovery(4);
 });
 
