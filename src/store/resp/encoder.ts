@@ -12,6 +12,7 @@ import {
   EntriesReply,
   ErrorReply,
   ItemsReply,
+  LONG_REPLY_BYTES,
   MapReply,
   NullArray,
   OK,
@@ -35,8 +36,6 @@ export type Protocol = 2 | 3;
 const CONCAT_ITEMS_MAX = 16;
 /** Lists with at least this many elements are encoded as buffers instead of one string. */
 const LONG_LIST_ITEMS = 10_000;
-/** So are replies of this size. */
-export const LONG_REPLY_BYTES = 1_000_000;
 
 const COMMA = 44;
 

@@ -13,6 +13,9 @@
 import type { ByteSpan } from '../../base/latin1.js';
 import { NIL_BULK, WireBuffer } from './wire-buffer.js';
 
+/** Replies from this size on are sent in parts, instead of being joined into one string. */
+export const LONG_REPLY_BYTES = 1_000_000;
+
 export type Reply = string | number | bigint | null | boolean | readonly Reply[] | SpecialReply;
 
 export type SpecialReply =

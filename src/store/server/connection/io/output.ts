@@ -5,14 +5,8 @@
 import { assert } from '../../../../base/assert.js';
 import { putLatin1 } from '../../../../base/latin1.js';
 import type { Connection } from '../../../../platform/net.js';
-import {
-  elementsOf,
-  encodeLongReply,
-  encodeReply,
-  headerOf,
-  LONG_REPLY_BYTES,
-} from '../../../resp/encoder.js';
-import { EncodedList, OK, type Reply } from '../../../resp/reply.js';
+import { elementsOf, encodeLongReply, encodeReply, headerOf } from '../../../resp/encoder.js';
+import { EncodedList, LONG_REPLY_BYTES, OK, type Reply } from '../../../resp/reply.js';
 import { SharedPush } from '../../../resp/shared-push.js';
 import type { WireBuffer } from '../../../resp/wire-buffer.js';
 import type { OutputLimit } from '../../../settings/redis-kinds.js';
