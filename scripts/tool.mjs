@@ -131,6 +131,11 @@ const SECTIONS = {
     ['bench', 'compares Helios with redis-server', program('tools/bench/main')],
     ['survey', 'ranks the slowest paths of every interface', program('tools/survey/main')],
     [
+      'survey-growth',
+      'finds small calls whose cost grows with the state',
+      program('tools/survey/growth/main'),
+    ],
+    [
       'bench-failover',
       'write downtime when the leader fails',
       program('tools/chaos/failover/main'),

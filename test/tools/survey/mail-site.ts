@@ -52,6 +52,7 @@ export async function startProgram(
     [`-config=${dataDir}.yaml`],
     { command: [join(BUILD_UNDER_TEST, 'bin', program)], printsWhenOpen: 'Ready' },
   );
+  site.programs.push(daemon);
   site.defer(() => daemon.kill());
   await daemon.start();
   return { port, httpPort, stop: () => daemon.end('SIGTERM') };

@@ -7,6 +7,7 @@ import { writeFileSync } from 'node:fs';
 import { parseArgs } from 'node:util';
 import { type FixedCosts, measureFixedCosts } from './baseline.js';
 import { DATA_SETS } from './data-sets.js';
+import { reportFailure } from './failure.js';
 import { timeOnHelios, timeOnPeer } from './measure.js';
 import { type Result, ranked, rankingText, resultOf } from './results.js';
 import { type DataSet, nameOf } from './row.js';
@@ -17,11 +18,6 @@ function select(filters: readonly string[]): DataSet[] {
     ...set,
     rows: set.rows.filter((row) => pattern.test(nameOf(row))),
   })).filter(({ rows }) => rows.length > 0);
-}
-
-function reportFailure(name: string, error: Error): void {
-  console.error(`FAILED ${name}: ${error.message.slice(0, 1000)}`);
-  process.exitCode = 1;
 }
 
 async function survey(set: DataSet, costs: FixedCosts): Promise<Result[]> {

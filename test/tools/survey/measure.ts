@@ -66,7 +66,7 @@ async function timeRow(
 }
 
 /** Keeps the aftermath of earlier writes out of a row's figures. */
-async function snapshotsFinished({ cluster }: Site): Promise<void> {
+export async function snapshotsFinished({ cluster }: Site): Promise<void> {
   for (const port of cluster?.ports ?? []) {
     await eventually('no snapshot is running', async () =>
       (await ask(port, 'INFO persistence')).includes('rdb_bgsave_in_progress:0'),

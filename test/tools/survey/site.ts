@@ -26,6 +26,8 @@ export class Site {
   readonly redis: Redis;
   /** For the files of the rows. Deleted by `close`. */
   readonly directory = temporaryDirectory();
+  /** The mail programs that were started on this site. */
+  readonly programs: Daemon[] = [];
   readonly #cleanups: (() => unknown)[] = [];
   #httpPort: number | undefined;
 
