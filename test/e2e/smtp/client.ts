@@ -2,7 +2,7 @@
 
 import { once } from 'node:events';
 import { connect, type Socket } from 'node:net';
-import { connect as connectTls } from 'node:tls';
+import { type ConnectionOptions, connect as connectTls, type TLSSocket } from 'node:tls';
 
 export interface MessageOptions {
   readonly from?: string;
@@ -25,13 +25,19 @@ export class SmtpClient {
 
   /** Begins TLS. Resolves with the name in the certificate, or null if the handshake fails. */
   async startTls(servername = ''): Promise<unknown> {
-    const socket = connectTls({ socket: this.#socket, servername, rejectUnauthorized: false });
-    this.#socket = socket;
-    this.#listenTo(socket);
-    return once(socket, 'secureConnect').then(
-      () => socket.getPeerCertificate().subject.CN,
+    return this.upgrade({ servername }).then(
+      (socket) => socket.getPeerCertificate().subject.CN,
       () => null,
     );
+  }
+
+  /** Begins TLS, and accepts any certificate. Rejects if the handshake fails. */
+  async upgrade(options: ConnectionOptions): Promise<TLSSocket> {
+    const socket = connectTls({ ...options, socket: this.#socket, rejectUnauthorized: false });
+    this.#socket = socket;
+    this.#listenTo(socket);
+    await once(socket, 'secureConnect');
+    return socket;
   }
 
   #listenTo(socket: Socket): void {

@@ -16,6 +16,8 @@ export interface SinkChecks {
 
 export class CountingSink {
   messages = 0;
+  /** The recipients of all messages that have arrived. */
+  recipients = 0;
   /** When the latest message arrived, by performance.now(). */
   latestAt = 0;
   readonly #arrivals = new EventEmitter();
@@ -47,6 +49,7 @@ export class CountingSink {
     let isInData = false;
     let received = '';
     let recipient = '';
+    let recipients = 0;
     socket.on('error', () => {});
     socket.write('220 sink.test\r\n');
     socket.on('data', (chunk: Buffer) => {
@@ -54,10 +57,15 @@ export class CountingSink {
       received += (discards ? chunk.subarray(-DATA_END.length) : chunk).toString('latin1');
       if (!received.endsWith(isInData ? DATA_END : '\r\n')) return;
       const command = isInData ? '' : received.trimEnd();
-      if (command.startsWith('RCPT')) recipient = command;
+      if (command.startsWith('MAIL')) recipients = 0;
+      if (command.startsWith('RCPT')) {
+        recipient = command;
+        recipients += 1;
+      }
       if (isInData) {
         this.#checks?.verify(recipient, received);
         this.messages += 1;
+        this.recipients += recipients;
         this.latestAt = performance.now();
         this.#arrivals.emit('message');
       }

@@ -36,6 +36,7 @@ import { relay } from './relay.js';
 import { roundTrips } from './round-trips.js';
 import { shapes } from './shapes.js';
 import { streams } from './streams.js';
+import { submission } from './submission.js';
 import { tail } from './tail.js';
 import { stopTargets } from './targets.js';
 import { testCluster } from './test-cluster.js';
@@ -73,6 +74,11 @@ const BENCHMARKS: Readonly<Record<string, Benchmark>> = {
   workloads: { about: 'scripts and large values on three servers', run: workloads },
   'token-expiry': { about: 'a script that scans 1,000 keys', run: tokenExpiry },
   relay: { about: 'mail through one SMTP node, by its store', run: relay },
+  submission: {
+    about: 'a connection for each message',
+    run: submission,
+    baseline: 'Postfix',
+  },
   lists: {
     about: 'cost of the shared logins, domains and suppressions',
     run: mailLists,

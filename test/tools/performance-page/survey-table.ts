@@ -9,6 +9,10 @@ import { formatNumber, type Table } from './page.js';
 
 const PATHS_SHOWN = 5;
 
+function peerOf(rowName: string): string {
+  return rowName.startsWith('SMTP: ') ? 'Postfix' : 'Valkey';
+}
+
 /** `results` has the worst path first. */
 export function worstPathsTable(results: readonly Result[]): Table {
   const rows = results
@@ -17,7 +21,7 @@ export function worstPathsTable(results: readonly Result[]): Table {
       name,
       input,
       quantity(largeMs, 'ms'),
-      `${quantity(baselineMs, 'ms')} (${baseline === 'peer' ? 'Valkey' : baseline})`,
+      `${quantity(baselineMs, 'ms')} (${baseline === 'peer' ? peerOf(name) : baseline})`,
       formatNumber(distance),
       quantity(waitMs, 'ms'),
     ]);

@@ -5,6 +5,7 @@ import { bullmq } from '../bench/bullmq.js';
 import { httpJobs } from '../bench/http-jobs.js';
 import { relay } from '../bench/relay.js';
 import { shapes } from '../bench/shapes.js';
+import { SUBMITTED, SUBMITTED_BY_PROXY, submission } from '../bench/submission.js';
 import { tail } from '../bench/tail.js';
 import { reads, writes } from '../bench/throughput.js';
 import { workloads } from '../bench/workloads.js';
@@ -169,7 +170,18 @@ async function mail(measure: Measurements): Promise<Table> {
     size,
     ...capture(output, `^${size}: Helios ([\\d.]+)/s, Postfix ([\\d.]+)/s`).map(formatNumber),
   ];
-  return [['messages per second through one node', 'Helios', 'Postfix'], row('1 KB'), row('10 MB')];
+  const submitted = await measure.benchmark(submission, 5);
+  const rates = (what: string): string[] => {
+    const { ours, base } = figureOf(submitted, what);
+    return [ours, base].map(formatNumber);
+  };
+  return [
+    ['messages per second through one node', 'Helios', 'Postfix'],
+    row('1 KB'),
+    row('10 MB'),
+    ['1 KB, submitted', ...rates(SUBMITTED)],
+    ['1 KB, submitted through `helios-proxy`', ...rates(SUBMITTED_BY_PROXY)],
+  ];
 }
 
 async function limits(measure: Measurements): Promise<Table> {

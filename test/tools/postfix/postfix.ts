@@ -1,13 +1,13 @@
 // A private Postfix instance with its own configuration, queue and port. It accepts and discards
 // mail for subdomains of ours.test. Postfix requires root.
 
-import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
-import { once } from 'node:events';
+import { spawnSync } from 'node:child_process';
 import { chmodSync, existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { freePort } from '../../harness/ports.js';
 import { temporaryDirectory } from '../../harness/temporary-directory.js';
 import { eventually } from '../../harness/waiting.js';
+import { TiedProcess } from './tied-process.js';
 
 const MASTER = '/usr/lib/postfix/sbin/master';
 
@@ -50,19 +50,15 @@ proxymap unix - - n - - proxymap
 postlog unix-dgram n - n - 1 postlogd
 `;
 
-/** Stops Postfix when stdin closes, so that it exits even if this process is killed. */
-const UNTIL_INPUT_ENDS = '"$0" -c "$1" -s & read -r _; kill $!; wait $!';
-
 export class Postfix {
   readonly port: number;
   readonly #directory: string;
-  readonly #shell: ChildProcess;
+  readonly #master: TiedProcess;
 
   private constructor(directory: string, port: number) {
     this.#directory = directory;
     this.port = port;
-    const args = ['-c', UNTIL_INPUT_ENDS, MASTER, join(directory, 'etc')];
-    this.#shell = spawn('sh', args, { stdio: ['pipe', 'ignore', 'ignore'] });
+    this.#master = new TiedProcess([MASTER, '-c', join(directory, 'etc'), '-s'], 'TERM');
   }
 
   /** `commands` edit the configuration before Postfix starts. */
@@ -97,9 +93,7 @@ maillog_file_prefixes = ${directory}
   }
 
   async stop(): Promise<void> {
-    const ended = once(this.#shell, 'exit');
-    this.#shell.stdin!.end();
-    await ended;
+    await this.#master.stop();
     rmSync(this.#directory, { recursive: true });
   }
 }

@@ -259,7 +259,10 @@ export function drills(seed: number): Drill[] {
     ...inArea(['src/client/jobs'], benchmark('jobs', 4)),
     ...inArea(
       ['src/cli/admin', 'src/client', 'src/gateway', 'src/mail', 'src/store/server'],
-      tool('survey', 6, { env: serverOf('valkey-9'), needs: [VALKEY] }),
+      tool('survey', 6, {
+        env: serverOf('valkey-9'),
+        needs: [VALKEY, ROOT, programs('postfix', 'opendkim', 'saslpasswd2')],
+      }),
     ),
   ];
 }

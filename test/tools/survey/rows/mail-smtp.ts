@@ -1,21 +1,22 @@
 // Rows that send mail through a node or the proxy until the next hop has it, and policy requests.
+// The peer of the SMTP rows is Postfix.
 
 import { strict as assert } from 'node:assert';
 import { generateKeyPairSync } from 'node:crypto';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { QueueLayout } from '../../../../src/mail/queue-layout.js';
 import { largeMessage, sendOne } from '../../../e2e/smtp/client.js';
 import { PolicyClient } from '../../../harness/policy-client.js';
 import { freePort } from '../../../harness/ports.js';
-import { eventually, sleep } from '../../../harness/waiting.js';
+import { eventually } from '../../../harness/waiting.js';
 import { CountingSink } from '../../bench/counting-sink.js';
+import { type SubmissionPlan, startSubmissionServer } from '../../postfix/submission-server.js';
 import {
   askProgram,
   assertIncludes,
   greeted,
+  type MailProgram,
   mailCli,
-  NAMESPACE,
   startNode,
   startProgram,
 } from '../mail-site.js';
@@ -25,22 +26,49 @@ import type { Site } from '../site.js';
 /** The large messages have this many bytes for each item of the input. */
 const ITEM_BYTES = 10_000;
 const CLIENTS = 20;
-const POLL_MS = 5;
-const QUEUED = new QueueLayout(NAMESPACE).messages.named('state');
 
-async function startRelay(site: Site) {
+interface Servers {
+  readonly node: { readonly port: number; readonly ping: () => Promise<string> };
+  readonly proxy: MailProgram;
+  readonly login: readonly string[];
+}
+
+type Relay = Servers & { readonly sink: CountingSink };
+type Destination = Pick<SubmissionPlan, 'sinkPort' | 'dkim'>;
+
+async function startRelay(site: Site): Promise<Relay> {
   const sink = new CountingSink();
-  const host = `127.0.0.1:${await sink.listen()}`;
+  const sinkPort = await sink.listen();
   site.defer(() => sink.close());
   const file = join(site.directory, 'dkim.pem');
   const { privateKey } = generateKeyPairSync('rsa', { modulusLength: 2_048 });
   writeFileSync(file, privateKey.export({ type: 'pkcs8', format: 'pem' }));
+  const dkim = { domain: 'signed.example.org', selector: 'mail', file };
+  const start = site.cluster === null ? startPostfix : startHelios;
+  return { ...(await start(site, { sinkPort, dkim })), sink };
+}
+
+/** Postfix also stands in for the proxy. */
+async function startPostfix(site: Site, destination: Destination): Promise<Servers> {
+  const { port, stop } = await startSubmissionServer({
+    ...destination,
+    user: 'app',
+    password: 'pw',
+  });
+  site.defer(stop);
+  const client = await greeted(port);
+  site.defer(() => client.end());
+  const node = { port, ping: () => client.say('NOOP') };
+  return { node, proxy: { port, httpPort: 0, stop }, login: ['app', 'pw'] };
+}
+
+async function startHelios(site: Site, { sinkPort, dkim }: Destination): Promise<Servers> {
   const { password } = JSON.parse(await mailCli(site, '--json smtp logins add app --senders any'));
   const node = await startNode(site, {
     smtp: { max_recipients: 1_000, auth: { allow_without_tls: true } },
     queue: {},
-    next_hop: { host, dns: ['127.0.0.1:9'] },
-    dkim: { keys: [{ domain: 'signed.example.org', selector: 'mail', file }] },
+    next_hop: { host: `127.0.0.1:${sinkPort}`, dns: ['127.0.0.1:9'] },
+    dkim: { keys: [dkim] },
     suppressions: { enabled: true },
     proxy: { port: await freePort() },
   });
@@ -50,10 +78,8 @@ async function startRelay(site: Site) {
   await eventually('the proxy has a node', async () =>
     (await askProgram(proxy, 'GET /nodes')).includes('"up"'),
   );
-  return { sink, node, proxy, login: ['app', password as string] };
+  return { node, proxy, login: ['app', password as string] };
 }
-
-type Relay = Awaited<ReturnType<typeof startRelay>>;
 
 interface Submission {
   readonly body: (size: number) => string;
@@ -68,21 +94,22 @@ function messageRow(feature: string, submission: Submission): Row<Relay> {
   return {
     interface: 'SMTP',
     feature: `mail with ${feature}`,
+    hasPeer: true,
     volume: (size) => ({ items: size, bytes: body(size).length }),
     async before({ size }) {
       text = `From: ${from}\r\n${body(size)}.`;
     },
-    async call({ size, redis }, relay) {
+    async call({ size }, relay) {
       const length = hasManyRecipients ? size : 1;
-      const expected = relay.sink.messages + 1;
+      const { messages, recipients: before } = relay.sink;
       const recipients = Array.from({ length }, (_, n) => `RCPT TO:<to${n}@d${n}.example.net>`);
       const client = await greeted(relay[via].port);
       await client.pipeline([`MAIL FROM:<${from}> BODY=8BITMIME`, ...recipients, 'DATA']);
       assert.match(await client.say(text), /^250/);
       client.end();
-      await relay.sink.received(expected);
       // Many recipients need several transactions.
-      while ((await redis.hlen(QUEUED)) > 0) await sleep(POLL_MS);
+      for (let count = 1; relay.sink.recipients < before + length; count += 1)
+        await relay.sink.received(messages + count);
     },
     probe: (_, { node }) => node.ping(),
   };
@@ -92,6 +119,7 @@ function connectionsRow(feature: string, via: 'node' | 'proxy'): Row<Relay> {
   return {
     interface: 'SMTP',
     feature: `mail from many connections with AUTH${feature}`,
+    hasPeer: true,
     async call(site, relay) {
       const expected = relay.sink.messages + site.size;
       const send = async () =>
