@@ -57,8 +57,11 @@ interface LiveSession {
 
 const LISTED_SESSIONS_MAX = 1_000;
 const FLUSH_DELAY_MS = 100;
-/** Longer delay for sessions that send many messages, to avoid a store write per message. */
-const BULK_FLUSH_DELAY_MS = 1_000;
+/**
+ * Avoids a store write per message, for a session that sends many messages, and for a new session,
+ * which may end after its first one.
+ */
+const LONG_FLUSH_DELAY_MS = 1_000;
 
 export class SessionRegistry {
   readonly #calls: CallPolicy;
@@ -117,7 +120,7 @@ export class SessionRegistry {
       ended: false,
     };
     this.#openSessions.add(session);
-    this.#startWrite(session);
+    this.#scheduleWrite(session);
     return {
       state,
       update: (change) => {
@@ -130,10 +133,12 @@ export class SessionRegistry {
   }
 
   /**
-   * Up to 1000 sessions of all nodes, latest expiry first. Removes expired sessions from the index.
+   * Up to 1000 sessions of all nodes, latest expiry first. A new session of another node appears
+   * within a second. Removes expired sessions from the index.
    */
   async list(): Promise<ListedSession[]> {
     const { sessions } = this.#keys;
+    for (const session of this.#openSessions) if (!session.stored) this.#startWrite(session);
     const ids = await this.#calls.waiting.command(
       'zrevrange',
       sessions,
@@ -177,7 +182,8 @@ export class SessionRegistry {
   }
 
   #scheduleWrite(session: LiveSession): void {
-    const delayMs = session.state.accepted > 1 ? BULK_FLUSH_DELAY_MS : FLUSH_DELAY_MS;
+    const isUrgent = session.stored && session.state.accepted <= 1;
+    const delayMs = isUrgent ? FLUSH_DELAY_MS : LONG_FLUSH_DELAY_MS;
     const planned = this.#flushesByDelay.get(delayMs);
     if (planned !== undefined) {
       planned.sessions.add(session);

@@ -6,8 +6,12 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import SMTPConnection from 'nodemailer/lib/smtp-connection';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
+import { mailKeys } from '../../../src/mail/keys.js';
 import type { SmtpNode } from '../../../src/mail/node/node.js';
+import { SessionRegistry } from '../../../src/mail/receive/sessions.js';
+import { silentLogger } from '../../../src/observe/logger.js';
 import { systemClock } from '../../../src/platform/clock.js';
+import { TestClock } from '../../../src/testing/test-clock.js';
 import { certificate } from '../../harness/certificates.js';
 import type { Daemon } from '../../harness/daemon.js';
 import { freePort } from '../../harness/ports.js';
@@ -251,6 +255,29 @@ describe('SMTP node', () => {
       'node-1',
       'node-2',
     ]);
+  });
+
+  it('stores a new session after a second, or when its own node lists the sessions', async () => {
+    const { calls, sessions: observer } = (await start()).service;
+    const clock = new TestClock(Date.now());
+    const keys = mailKeys('helios:mail:');
+    const registry = new SessionRegistry({ calls, keys, clock, log: silentLogger, ttlMs: 60_000 });
+    const client = { clientIp: '192.0.2.1', helo: '', user: '', tls: false, mailFrom: '' };
+    const counts = { recipients: 0, accepted: 0, rejected: 0 };
+    const open = (id: string) =>
+      registry.open(id, { ...client, ...counts, node: 'n', startedAt: 0, state: 'connected' });
+    const idsAt = async (at: SessionRegistry) => (await at.list()).map(({ id }) => id).sort();
+    const short = open('short');
+    open('long');
+    short.update({ state: 'mail' });
+    await clock.advance(999);
+    expect(await idsAt(observer)).toEqual([]);
+    short.close();
+    await clock.advance(1);
+    await eventually('the session is stored', async () => (await idsAt(observer)).length > 0);
+    open('new');
+    expect(await idsAt(registry)).toEqual(['long', 'new']);
+    registry.stop();
   });
 
   it('another node lists the sessions of a node that has failed', async () => {
