@@ -144,7 +144,7 @@ export class SharedLists implements QueueOrders {
     this.logins = new MergedLogins(config, this.#cache, clock, hashing);
     const { returnDomains } = config;
     this.reportTokens = new ReportTokens({ returnDomains, keys: this.#reportKey, clock, entropy });
-    this.dkim = new DkimKeys(dkimKeys, this.#cache, this.reportTokens);
+    this.dkim = new DkimKeys(dkimKeys, hashing, this.#cache, this.reportTokens);
     void this.suppressions?.flush();
     this.suppressions = config.suppressionsEnabled ? this.#createGuard(config) : null;
     this.#onChange();

@@ -2,10 +2,11 @@
 // domain adds a signature. The keys of example.org also sign for subdomains that have no key.
 // nodemailer does the canonicalization.
 
-import { createHash, type KeyObject, sign } from 'node:crypto';
+import { createHash, type KeyObject } from 'node:crypto';
 import { finished } from 'node:stream/promises';
 import RelaxedBody from 'nodemailer/lib/dkim/relaxed-body';
 import signer from 'nodemailer/lib/dkim/sign';
+import type { Hashing } from '../../platform/hashing.js';
 import { domainOf } from '../address/domains.js';
 import { SmtpReply } from '../smtp-reply.js';
 import { parseAuthors } from './authors.js';
@@ -49,7 +50,10 @@ export interface StoredDkimKeys {
   ensureLoaded(): Promise<void>;
 }
 
+type Signing = Pick<Hashing, 'sign'>;
+
 export class DkimKeys {
+  readonly #signing: Signing;
   readonly #fileKeys = new Map<string, readonly DkimKey[]>();
   readonly #stored: StoredDkimKeys | null;
   readonly #tokens: ReportTokens | null;
@@ -57,10 +61,12 @@ export class DkimKeys {
   /** With `tokens`, mail for a return address asks for complaints. */
   constructor(
     keys: readonly DkimKey[],
+    signing: Signing,
     stored: StoredDkimKeys | null = null,
     tokens?: ReportTokens,
   ) {
     this.#tokens = tokens?.isEnabled ? tokens : null;
+    this.#signing = signing;
     this.#stored = stored;
     for (const key of keys) {
       this.#fileKeys.set(key.domain, [...(this.#fileKeys.get(key.domain) ?? []), key]);
@@ -103,7 +109,7 @@ export class DkimKeys {
     const others = thirdParty === undefined ? [] : (this.#find(thirdParty) as readonly DkimKey[]);
     // The key of a parent domain may sign for both.
     const all = others[0]?.domain === keys[0]?.domain ? keys : [...keys, ...others];
-    return all.length === 0 && text === '' ? null : new Signature(lines, all, text);
+    return all.length === 0 && text === '' ? null : new Signature(lines, all, this.#signing, text);
   }
 
   /** Signs a complete message for the first of `domains` that has keys. Null if none has. */
@@ -112,7 +118,7 @@ export class DkimKeys {
     const keys = domains.map((domain) => this.#find(domain)).find((one) => typeof one === 'object');
     if (keys === undefined) return null;
     const header = headerOf(message);
-    const signature = new Signature(splitHeaderFields(header), keys);
+    const signature = new Signature(splitHeaderFields(header), keys, this.#signing);
     await signature.add(message.subarray(header.length + '\r\n\r\n'.length));
     return signature.end();
   }
@@ -128,12 +134,14 @@ function splitHeaderFields(header: Buffer): HeaderLine[] {
 export class Signature {
   #header: HeaderLine[];
   readonly #signingKeys: readonly DkimKey[];
+  readonly #signing: Signing;
   readonly #addedFields: string;
   readonly #bodyHasher = new RelaxedBody();
   #bodyHash = '';
 
   /** `addedFields` are complete lines that go on top of the header, and are signed with it. */
-  constructor(header: HeaderLine[], keys: readonly DkimKey[], addedFields = '') {
+  constructor(header: HeaderLine[], keys: readonly DkimKey[], signing: Signing, addedFields = '') {
+    this.#signing = signing;
     this.#addedFields = addedFields;
     this.#header = header;
     this.#signingKeys = keys;
@@ -160,10 +168,11 @@ export class Signature {
     await finished(this.#bodyHasher);
     const header = [...splitHeaderFields(Buffer.from(this.#addedFields)), ...this.#header];
     const signatures = this.#signingKeys.map((key) => this.#signatureField(key, header));
-    return signatures.join('') + this.#addedFields;
+    return (await Promise.all(signatures)).join('') + this.#addedFields;
   }
 
-  #signatureField({ domain, selector, privateKey }: DkimKey, header: HeaderLine[]): string {
+  async #signatureField(key: DkimKey, header: HeaderLine[]): Promise<string> {
+    const { domain, selector, privateKey } = key;
     const { headers, fieldNames } = signer.relaxedHeaders(header, SIGNED_FIELDS);
     const type = privateKey.asymmetricKeyType;
     const lines = [
@@ -176,8 +185,8 @@ export class Signature {
     const signed = Buffer.from(`${headers}dkim-signature:${lines.join(' ')}`, 'latin1');
     const signature =
       type === 'ed25519'
-        ? sign(null, createHash('sha256').update(signed).digest(), privateKey)
-        : sign('sha256', signed, privateKey);
+        ? await this.#signing.sign(null, createHash('sha256').update(signed).digest(), privateKey)
+        : await this.#signing.sign('sha256', signed, privateKey);
     const folded = signature.toString('base64').replace(/.{72}(?=.)/g, '$&\r\n ');
     return `DKIM-Signature: ${lines.join('\r\n ')}${folded}\r\n`;
   }

@@ -1,5 +1,6 @@
 // A machine that runs a real SmtpNode on a simulated platform, and the faults that it can have.
 
+import { sign } from 'node:crypto';
 import type { MailFiles } from '../../../src/mail/node/mail-service.js';
 import { SmtpNode } from '../../../src/mail/node/node.js';
 import type { MailPlatform } from '../../../src/mail/platform.js';
@@ -257,6 +258,7 @@ export class MailMachine {
         scrypt: (password, salt, length) =>
           pause(process, HASH_MS).then(() => simulatedHash(password, salt, length)),
         verifyCrypt: () => Promise.reject(new Error('no simulated user has a crypt hash')),
+        sign: async (algorithm, data, key) => sign(algorithm, data, key),
       },
       dns: internet.dnsOf(process, () => this.#resolver),
       dial: (target) => internet.dial(process, target, this.#callerOf(process, target)),

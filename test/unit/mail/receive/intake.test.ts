@@ -10,6 +10,7 @@ import { receiveMessage } from '../../../../src/mail/receive/intake.js';
 import { silentLogger } from '../../../../src/observe/logger.js';
 import { systemClock } from '../../../../src/platform/clock.js';
 import { systemEntropy } from '../../../../src/platform/entropy.js';
+import { systemHashing } from '../../../../src/platform/hashing.js';
 import { mailConfigOf } from '../../../harness/settings.js';
 
 /** A queue that discards messages. */
@@ -29,7 +30,7 @@ function receive(text: readonly string[]) {
     log: silentLogger,
     rewriter: new SenderRewriter([], { hostname: 'x.test', defaultDomain: 'x.test' }),
     header: config,
-    dkim: new DkimKeys([]),
+    dkim: new DkimKeys([], systemHashing),
     filter: new Rspamd(config, silentLogger),
     defaultDomain: 'x.test',
     isCrowded: () => false,
