@@ -6,6 +6,7 @@ import { type SecureContext, TLSSocket } from 'node:tls';
 import { OperationalError } from '../../base/errors.js';
 import type { Clock } from '../../platform/clock.js';
 import { type Origin, readProxyHeader } from '../receive/adapter/proxy-header.js';
+import { batchReply } from '../receive/adapter/reply-batching.js';
 import { formatReply, type NodeReply } from './reply.js';
 
 /** The session ends with 421 and this text. */
@@ -67,14 +68,21 @@ export class ClientConnection {
       if ((end < 0 ? this.#unreadInput.length : end) > LINE_BYTES_MAX) {
         throw new SessionClosedError('5.5.2 The line is too long');
       }
-      if (end >= 0)
-        return this.#consumeInput(end + 1)
-          .toString('latin1')
-          .replace(/\r?\n$/, '');
+      if (end >= 0) return lineOf(this.#consumeInput(end + 1));
       from = this.#unreadInput.length;
       const more = await this.#readChunk(deadline);
       if (more === null) return null;
       this.#unreadInput = Buffer.concat([this.#unreadInput, more]);
+    }
+  }
+
+  /** The complete lines that have arrived, which the next calls of line() return. */
+  *waitingLines(): Generator<string> {
+    for (let from = 0; ;) {
+      const end = this.#unreadInput.indexOf(LF, from);
+      if (end < 0 || end - from > LINE_BYTES_MAX) return;
+      yield lineOf(this.#unreadInput.subarray(from, end + 1));
+      from = end + 1;
     }
   }
 
@@ -101,7 +109,9 @@ export class ClientConnection {
 
   /** Resolves once the socket has drained. Rejects with SessionClosedError. */
   async send(reply: NodeReply): Promise<void> {
-    if (this.#socket.write(formatReply(reply), 'latin1')) return;
+    const socket = this.#socket;
+    const mayWait = reply.code === 250 && this.#unreadInput.length > 0;
+    batchReply(socket, mayWait, () => socket.write(formatReply(reply), 'latin1'));
     const deadline = this.#clock.monotonic() + this.#idleTimeoutMs;
     while (this.#socket.writableNeedDrain && !this.#socket.destroyed)
       await this.#nextEvent(deadline);
@@ -193,6 +203,10 @@ export class ClientConnection {
       };
     });
   }
+}
+
+function lineOf(bytes: Buffer): string {
+  return bytes.toString('latin1').replace(/\r?\n$/, '');
 }
 
 const SOCKET_EVENTS = ['readable', 'drain', 'end', 'error', 'close'];

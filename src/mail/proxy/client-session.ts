@@ -1,6 +1,6 @@
 // The SMTP session of one client. The proxy answers QUIT and STARTTLS itself and passes on
-// everything else, a command at a time. The client waits until a node has answered, and gets 421 if
-// none can.
+// everything else, a command at a time, except that pipelined recipients go together. The client
+// waits until a node has answered, and gets 421 if none can.
 
 import type { SecureContext } from 'node:tls';
 import { reasonOf } from '../../base/errors.js';
@@ -15,6 +15,7 @@ import {
 } from '../receive/adapter/handshake-log.js';
 import { isBalancersOwn, type Origin } from '../receive/adapter/proxy-header.js';
 import { TRUSTED_EXTENSION } from '../receive/adapter/proxy-link.js';
+import { EARLY_CHECKS_MAX } from '../receive/early-check.js';
 import { isTooSlow, TOO_SLOW } from '../receive/intake.js';
 import type { Purpose } from '../settings/ports.js';
 import { logInboundTls, tlsDetailsOf } from '../telemetry/mail-log.js';
@@ -152,8 +153,19 @@ export class ClientSession implements AdmittedSession {
     const [verb = ''] = line.trim().toUpperCase().split(/\s/, 1);
     if (verb === 'QUIT') return replyOf(221, '2.0.0 Bye');
     if (verb === 'STARTTLS') return this.#startTls();
+    if (verb === 'RCPT') return conversation.ask(line, () => this.#pipelinedRecipients());
     const reply = await conversation.ask(line);
     return verb === 'EHLO' && reply.code === 250 ? this.#rewriteEhloReply(reply) : reply;
+  }
+
+  /** The RCPT commands that directly follow. A node checks them with shared store calls. */
+  #pipelinedRecipients(): string[] {
+    const lines: string[] = [];
+    for (const line of this.#options.client.waitingLines()) {
+      if (lines.length === EARLY_CHECKS_MAX - 1 || !/^RCPT /i.test(line)) break;
+      lines.push(line);
+    }
+    return lines;
   }
 
   #rewriteEhloReply({ code, lines: [greeting = '', ...offered] }: NodeReply): NodeReply {

@@ -97,9 +97,12 @@ export class Conversation {
     return this.#replay.login.length > 0;
   }
 
-  /** Resolves with the reply to a line of the client. Rejects with NoNodeError. */
-  async ask(line: string): Promise<NodeReply> {
-    const reply = await this.#withFailover((link) => link.ask(line));
+  /**
+   * Resolves with the reply to a line of the client. The node gets the `following` lines early, so
+   * they must be those of the next calls. Rejects with NoNodeError.
+   */
+  async ask(line: string, following?: () => string[]): Promise<NodeReply> {
+    const reply = await this.#withFailover((link) => link.ask(line, following));
     return this.#replay.note(line, reply);
   }
 

@@ -1,7 +1,8 @@
 // A session's connection to a node (receive/adapter/proxy-link.ts). One command is under way at a
-// time. Every failure is LinkLostError, after which the connection is closed.
+// time, apart from pipelined recipients. Every failure is LinkLostError, after which the connection is closed.
 
-import { connect, type TLSSocket } from 'node:tls';
+import { connect, createSecureContext, type TLSSocket } from 'node:tls';
+import { assert } from '../../base/assert.js';
 import { OperationalError, reasonOf } from '../../base/errors.js';
 import type { Clock } from '../../platform/clock.js';
 import { PROXY_IDENTITY, PROXY_TLS } from '../receive/adapter/proxy-link.js';
@@ -43,11 +44,18 @@ interface ReplyWaiter {
   readonly fail: (error: LinkLostError) => void;
 }
 
+/** A context for each link would cost more CPU time than its handshake. */
+const LINK_CONTEXT = createSecureContext({ ...PROXY_TLS, ca: [] });
+
 export class NodeLink {
   readonly #options: NodeLinkOptions;
   readonly #socket: TLSSocket;
   readonly #replies = new ReplyReader();
   #waiter: ReplyWaiter | null = null;
+  /** The lines that were sent ahead of their call of ask(). */
+  #linesAhead: string[] = [];
+  /** Replies to the first of those lines. */
+  readonly #repliesAhead: NodeReply[] = [];
   #closeError: LinkLostError | null = null;
 
   private constructor(options: NodeLinkOptions) {
@@ -55,7 +63,7 @@ export class NodeLink {
     this.#options = options;
     links.add(this);
     this.#socket = connect({
-      ...PROXY_TLS,
+      secureContext: LINK_CONTEXT,
       host,
       port,
       pskCallback: () => ({ psk: key, identity: PROXY_IDENTITY }),
@@ -80,9 +88,19 @@ export class NodeLink {
     return this.#closeError === null;
   }
 
-  /** Sends a line, in latin1, and resolves with the reply. */
-  ask(line: string): Promise<NodeReply> {
-    return this.finish(Buffer.from(`${line}\r\n`, 'latin1'));
+  /**
+   * Sends a line, in latin1, and resolves with the reply. The `following` lines leave in the same
+   * write, and must be those of the next calls.
+   */
+  ask(line: string, following: () => string[] = () => []): Promise<NodeReply> {
+    if (this.#linesAhead.length === 0) {
+      this.#linesAhead = following();
+      return this.finish(Buffer.from(`${[line, ...this.#linesAhead].join('\r\n')}\r\n`, 'latin1'));
+    }
+    const sent = this.#linesAhead.shift();
+    assert(sent === line, 'lines are asked in the order in which they were sent');
+    const reply = this.#repliesAhead.shift();
+    return reply === undefined ? this.#nextReply(this.#options.replyMs) : Promise.resolve(reply);
   }
 
   /** Sends the last chunk and the terminator, and resolves with the reply. */
@@ -153,8 +171,9 @@ export class NodeLink {
     const replies = this.#replies.add(bytes);
     if (replies === null) this.fail('the node answered with something that is not SMTP');
     for (const reply of replies ?? []) {
-      if (this.#waiter === null) this.#failOnUnsolicited(reply);
-      else this.#waiter.done(reply);
+      if (this.#waiter !== null) this.#waiter.done(reply);
+      else if (this.#repliesAhead.length < this.#linesAhead.length) this.#repliesAhead.push(reply);
+      else this.#failOnUnsolicited(reply);
     }
   }
 }

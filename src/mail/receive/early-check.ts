@@ -5,6 +5,9 @@ import { assert } from '../../base/assert.js';
 import type { Receipt } from '../limits/limits.js';
 import type { SmtpReply } from '../smtp-reply.js';
 
+/** Pipelined recipients of one session whose checks run at once. */
+export const EARLY_CHECKS_MAX = 100;
+
 export class EarlyCheck {
   /** The address as the client gave it. */
   readonly given: string;

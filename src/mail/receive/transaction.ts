@@ -15,7 +15,7 @@ import type { ClientIdentity, GivenRecipient } from './admission.js';
 import { AliasedEnvelope } from './aliased-envelope.js';
 import { TransactionCharges } from './charges.js';
 import { type ClientLink, isText, senderOf } from './client-link.js';
-import type { EarlyCheck } from './early-check.js';
+import { EARLY_CHECKS_MAX, type EarlyCheck } from './early-check.js';
 import { IncomingReport, ONLY_READ } from './incoming-report.js';
 import {
   type AcceptedMessage,
@@ -37,8 +37,6 @@ export interface TransactionOwner {
   refuseRevoked(): SmtpReply | null;
 }
 
-/** Pipelined recipients of one session whose checks run at once. */
-const EARLY_CHECKS_MAX = 100;
 const NO_REFUSAL = Promise.resolve(null);
 const SEND_SEPARATELY = new SmtpReply(
   452,
@@ -199,7 +197,7 @@ export class InboundTransaction {
     const session = this.#session;
     if (!gainsFromEarlyChecks(config) || session.isClosed) return;
     // In a full queue, each refusal changes what the next recipient is charged.
-    if (capacity.use.refusal !== '' || session.proxied !== null) return;
+    if (capacity.use.refusal !== '') return;
     const room = Math.min(EARLY_CHECKS_MAX, config.maxRecipients - this.envelope.rcptTo.length);
     const recipients: GivenRecipient[] = [];
     let targetCount = 0;

@@ -1,9 +1,9 @@
 // Pipelined recipients share their store calls, and get the same replies as one at a time.
 
 import { once } from 'node:events';
-import { connect } from 'node:net';
+import { connect, Socket } from 'node:net';
 import type { Redis } from 'ioredis';
-import { afterAll, beforeAll, beforeEach, expect, it, onTestFinished } from 'vitest';
+import { afterAll, beforeAll, beforeEach, expect, it, onTestFinished, vi } from 'vitest';
 import { refundUnits, takeUnits } from '../../../src/client/limits/scripts.js';
 import { SuppressionStore } from '../../../src/mail/lists/suppression-store.js';
 import type { SmtpNode } from '../../../src/mail/node/node.js';
@@ -11,6 +11,7 @@ import type { Daemon } from '../../harness/daemon.js';
 import { eventually } from '../../harness/waiting.js';
 import { SmtpClient } from './client.js';
 import { startNode, testYaml } from './node.js';
+import { startProxy, waitForNodes } from './proxy.js';
 import {
   emptyStore,
   RATE_PREFIX,
@@ -21,6 +22,7 @@ import {
 } from './store.js';
 
 const MAIL = 'MAIL FROM:<ann@example.org>';
+const ENTRANCES = ['node', 'proxy'];
 const RECIPIENT_LIMIT = '{ name: to, of: recipients, by: client, max: 120, per: 1h }';
 
 let store: Daemon;
@@ -45,7 +47,7 @@ async function start(sections: Record<string, string>): Promise<SmtpNode> {
   return node;
 }
 
-async function greet({ smtpPort }: SmtpNode, from = '127.0.0.1'): Promise<SmtpClient> {
+async function greet({ smtpPort }: { smtpPort: number }, from = '127.0.0.1'): Promise<SmtpClient> {
   const client = SmtpClient.open(smtpPort, '127.0.0.1', from);
   onTestFinished(() => client.end());
   await client.reply();
@@ -63,7 +65,16 @@ const rcpts = (count: number, domain = 'b.test'): string[] =>
 const statusOf = (reply: string): string => reply.slice(0, '250 2.1.5'.length);
 const charged = (client: string): Promise<number> => redis.zcard(`${RATE_PREFIX}to:${client}`);
 
-it('answers and charges as if the commands came one at a time', async () => {
+/** The node itself, or a proxy in front of it. */
+async function entranceOf(node: SmtpNode, via: string): Promise<{ smtpPort: number }> {
+  if (via === 'node') return node;
+  const proxy = await startProxy(store);
+  onTestFinished(() => proxy.stop());
+  await waitForNodes(proxy, 1);
+  return proxy;
+}
+
+it.each(ENTRANCES)('the %s answers and charges as if commands came one at a time', async (via) => {
   const node = await start({
     smtp: '{ host: 127.0.0.1, drain_timeout: 0, max_recipients: 110 }',
     suppressions: '{ enabled: true }',
@@ -91,12 +102,34 @@ it('answers and charges as if the commands came one at a time', async () => {
   expect([...codes].sort()).toEqual(['250', '450', '452', '501', '503', '550']);
 
   const callsBefore = await callsOf(node, takeUnits);
-  const replies = await (await greet(node, '127.0.0.3')).pipeline(commands);
+  const replies = await (await greet(await entranceOf(node, via), '127.0.0.3')).pipeline(commands);
   expect(replies.map(statusOf)).toEqual(expected);
   expect([await charged('127.0.0.2'), await charged('127.0.0.3')]).toEqual([120, 120]);
   expect(callsBefore).toBeGreaterThan(120);
   expect((await callsOf(node, takeUnits)) - callsBefore).toBeLessThan(10);
   expect(await callsOf(node, refundUnits)).toBe(0);
+});
+
+it.each(ENTRANCES)('the %s joins the replies to pipelined recipients', async (via) => {
+  const { smtpPort } = await entranceOf(await start({}), via);
+  const socket = connect(smtpPort, '127.0.0.1');
+  onTestFinished(() => void socket.destroy());
+  await once(socket, 'data');
+  socket.write('EHLO client.test\r\n');
+  await once(socket, 'data');
+  // The servers run in this process, and every write of a socket reaches one of these methods.
+  const methods = Socket.prototype as Required<Socket>;
+  const spies = [vi.spyOn(methods, '_write'), vi.spyOn(methods, '_writev')];
+  onTestFinished(() => void vi.restoreAllMocks());
+  let replies = '';
+  socket.on('data', (chunk) => (replies += chunk));
+  socket.write([MAIL, ...rcpts(90), 'DATA', ''].join('\r\n'));
+  await eventually('DATA is answered', () => replies.includes('\n354 '));
+  expect(replies.match(/^250 /gm)).toHaveLength(91);
+  const writers = spies.flatMap(({ mock }) => mock.contexts as Socket[]);
+  const writes = writers.filter(({ localPort }) => localPort === smtpPort).length;
+  expect(writes).toBeGreaterThan(0);
+  expect(writes).toBeLessThan(10);
 });
 
 it('neither charges nor greylists the recipients of a refused sender', async () => {

@@ -258,6 +258,29 @@ describe('helios-proxy', () => {
     expect(openFiles().filter((name) => SPOOL_FILE.test(name))).toEqual([]);
   });
 
+  it('answers each pipelined recipient once if the node dies among them', async () => {
+    const slow = 'of: recipients, by: client, max: 10, per: 1s, algorithm: leaky-bucket';
+    const limits = `[{ name: ip, max: unlimited }, { name: to, ${slow} }]`;
+    for (const id of ['a', 'b']) launch(id, testYaml({ limits }));
+    proxy = await startProxy(store);
+    await waitForNodes(proxy, 2);
+    const client = SmtpClient.open(proxy.smtpPort);
+    await client.reply();
+    await client.pipeline(['EHLO client.test', 'MAIL FROM:<a@b.test>']);
+    const busy = (await nodesOf(proxy)).find(({ sessions }) => sessions > 0);
+    const to = Array.from({ length: 12 }, (_, at) => `to${at}@c.test`);
+    client.write(to.map((one) => `RCPT TO:<${one}>\r\n`).join(''));
+    for (const at of to.keys()) {
+      if (at === 2) await endProcess(children['ab'.indexOf(busy!.id)]!, 'SIGKILL');
+      expect(await client.reply()).toMatch(/^250 /);
+    }
+    expect(await client.say('DATA')).toMatch(/^354 /);
+    expect(await client.say('Subject: all\r\n\r\n.')).toMatch(/^250 /);
+    client.end();
+    await sink.until(() => sink.received.length === 1);
+    expect(sink.received[0]?.to).toEqual(to);
+  });
+
   it('queues a message once if a node dies between storing it and replying', async () => {
     const acceptOnly = testYaml({ queue: '{ concurrency: 0, commit_timeout: 30s }' });
     for (const id of ['a', 'b']) launch(id, acceptOnly);

@@ -10,6 +10,7 @@ import { probeTokenIn } from '../test-probe.js';
 import { unescapeAfterBareLf } from './escaped-dots.js';
 import { CLOSED_IN_HANDSHAKE, isTlsError } from './handshake-log.js';
 import { pipelinedRecipients, type TrackedParser, trackCommands } from './pipelined-recipients.js';
+import { batchReply } from './reply-batching.js';
 
 /** What smtp-server's own callbacks do not cover. */
 export interface ServerHooks {
@@ -96,8 +97,13 @@ class MailConnection extends SMTPConnection {
   override send(...[code, data, context, onWritten]: Parameters<SMTPConnection['send']>): void {
     const command = this.#command;
     this.#command = null;
-    // The library adds the enhanced code to its own replies (RFC 2034).
-    super.send(code, data, ENHANCED_CODE.test(String(data)) ? false : context, onWritten);
+    const isEnvelope = command?.verb === 'MAIL' || command?.verb === 'RCPT';
+    const input = this._parser ? this._parser.commandInput : null;
+    const isPipelined = input !== null && input.offset < input.chunk.length;
+    batchReply(this._socket, isEnvelope && isPipelined, () =>
+      // The library adds the enhanced code to its own replies (RFC 2034).
+      super.send(code, data, ENHANCED_CODE.test(String(data)) ? false : context, onWritten),
+    );
     if (command === null || code < 400) return;
     // The session has no envelope until the client is greeted.
     if (this.session.envelope === undefined) this._resetSession();
