@@ -1,5 +1,6 @@
 // A session's connection to a node (receive/adapter/proxy-link.ts). One command is under way at a
-// time, apart from pipelined recipients. Every failure is LinkLostError, after which the connection is closed.
+// time, apart from pipelined recipients. Every failure is LinkLostError, after which the
+// connection is closed.
 
 import { connect, createSecureContext, type TLSSocket } from 'node:tls';
 import { assert } from '../../base/assert.js';

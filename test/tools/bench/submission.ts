@@ -1,5 +1,5 @@
-// `npm run bench -- --only submission`: 20 clients open a connection for each message, with STARTTLS
-// and AUTH. The server signs the message with DKIM, syncs it to disk, and relays it to a smarthost.
+// `npm run bench -- --only submission`: 20 clients open a connection for each message, with
+// STARTTLS and AUTH. The server signs it with DKIM, syncs it to disk, and relays it to a smarthost.
 // Helios is a mail node with a store of one node. `submission/proxy` puts helios-proxy in front.
 //
 // Both servers use the same RSA keys of 2,048 bits, log each message to a file, and check the

@@ -75,7 +75,7 @@ function settingsOf(directory: string, { sinkPort, tls }: SubmissionPlan): strin
     'default_transport = smtp',
     `relayhost = [127.0.0.1]:${sinkPort}`,
     'message_size_limit = 50000000',
-    // The rest tunes Postfix for a busy server: no pauses, few new processes, and reused connections.
+    // Tuning for a busy server: no pauses, few new processes, and reused connections.
     'in_flow_delay = 0',
     'max_use = 10000',
     'initial_destination_concurrency = 20',
