@@ -22,7 +22,7 @@ export interface Volume {
 export interface Row<Input> {
   readonly interface: Interface;
   readonly feature: string;
-  /** True if the same call also works against Valkey, or Postfix for SMTP, which is the baseline. */
+  /** True if the same call also works against the baseline: Valkey, or Postfix for SMTP. */
   readonly hasPeer?: boolean;
   /** True for a user's own long command or script, which may keep other clients waiting. */
   readonly mayBlock?: boolean;
