@@ -15,6 +15,8 @@ import type { RaftCore } from '../raft/core.js';
 import { allMembers } from '../raft/membership.js';
 import type { Ready } from '../raft/ready.js';
 import type { RoleChange } from '../raft/types.js';
+import { hasArgumentOf } from '../resp/request.js';
+import { LARGE_VALUE_BYTES } from '../storage/ring/frame-budget.js';
 import type { StableStore } from '../storage/stable-store.js';
 import type { Capacities } from './capacity.js';
 import type { ClusterTime } from './cluster-time.js';
@@ -334,7 +336,9 @@ export class Replica {
     const records = entries.map(({ index, term, kind, body }) => {
       // Admission is recorded durably, and an admitted member without a log may not vote.
       const mustSync = kind === 'config';
-      return { index, term, bytes: body.bytes, endsSegment: kind === 'checkpoint', mustSync };
+      const { bytes, record } = body;
+      const hasLargeValue = kind === 'batch' && hasArgumentOf(record.payload, LARGE_VALUE_BYTES);
+      return { index, term, bytes, endsSegment: kind === 'checkpoint', mustSync, hasLargeValue };
     });
     for (const entry of entries) {
       time.note(entry.body.record.time);

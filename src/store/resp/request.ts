@@ -18,12 +18,27 @@ const CR = 13;
 /** Limits on the arguments that are compared with those of the previous command. */
 const SHARED_ARGUMENTS_MAX = 32;
 const SHARED_BYTES_MAX = 64;
+/** Bounds the time that `hasArgumentOf` spends on a pipeline of small commands. */
+const SEARCHED_HEADERS_MAX = 1024;
 
 /** Reads the command at `offset` of a payload of well-formed commands. */
 export function nextCommand(payload: Buffer, offset: number): RequestView {
   const reader = new CommandReader(payload);
   reader.at = offset;
   return { args: reader.next(), end: reader.at };
+}
+
+/** True if one of the first arguments in a payload has at least `bytes` bytes. */
+export function hasArgumentOf(payload: Uint8Array, bytes: number): boolean {
+  let at = 0;
+  for (let left = SEARCHED_HEADERS_MAX; left > 0 && at + bytes < payload.length; left--) {
+    const isArgument = payload[at] === DOLLAR;
+    let length = 0;
+    while (++at < payload.length && payload[at] !== CR) length = length * 10 + (payload[at]! - 48);
+    if (isArgument && length >= bytes) return true;
+    at += isArgument ? length + 4 : 2;
+  }
+  return false;
 }
 
 /**

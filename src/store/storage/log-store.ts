@@ -78,6 +78,8 @@ export interface AppendItem {
   readonly endsSegment?: boolean;
   /** The append that contains this record is synced under any fsync policy. */
   readonly mustSync?: boolean;
+  /** True if the record has a value of LARGE_VALUE_BYTES (ring/frame-budget.ts). */
+  readonly hasLargeValue?: boolean;
 }
 
 export interface SegmentState {
@@ -246,10 +248,12 @@ export class LogStore {
     const before = segment.bytes;
     let ends = false;
     let syncs = false;
+    let isLarge = false;
     for (let i = 0; i < items.length; i++) {
-      const { index, term = 0, bytes, endsSegment, mustSync } = items[i]!;
+      const { index, term = 0, bytes, endsSegment, mustSync, hasLargeValue } = items[i]!;
       if (endsSegment === true) ends = true;
       if (mustSync === true) syncs = true;
+      if (hasLargeValue === true) isLarge = true;
       const floor = this.#snapshot === null ? 0 : this.#snapshot.index;
       const follows = index <= this.#lastIndex + 1 && index > floor;
       assert(i === 0 ? follows : index === this.#lastIndex + 1, 'records are appended in order');
@@ -262,7 +266,7 @@ export class LogStore {
       buffers[i] = bytes;
     }
     this.#diskSpace.spend(segment.bytes - before);
-    this.#writer.append(buffers, done, items[0]?.index, syncs);
+    this.#writer.append(buffers, done, items[0]?.index, syncs, isLarge);
     if (ends || segment.bytes >= this.#segmentBytesMax) this.rotate().catch(this.#onFailed);
   }
 

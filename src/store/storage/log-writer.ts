@@ -37,6 +37,7 @@ interface CommitRound {
   buffers: Uint8Array[];
   done: DoneCallback[];
   bytes: number;
+  hasLargeValue: boolean;
   /** The lowest log index in `buffers`. */
   firstIndex: number;
   /** True if the round is synced under any policy. */
@@ -122,6 +123,7 @@ export class LogWriter {
     done: DoneCallback,
     firstIndex = NO_INDEX,
     mustSync = false,
+    hasLargeValue = false,
   ): void {
     if (this.#failed) return;
     const round = this.#rounds[this.#rounds.length - 1]!;
@@ -131,6 +133,7 @@ export class LogWriter {
     }
     round.firstIndex = Math.min(round.firstIndex, firstIndex);
     round.mustSync ||= mustSync;
+    round.hasLargeValue ||= hasLargeValue;
     round.done.push(done);
     if (!this.#busy) this.#startNextRound();
   }
@@ -298,7 +301,8 @@ export class LogWriter {
     }
     this.#syncStartedAt = this.#clock.monotonic();
     const mayFrame = this.#policy === 'every' && round.step === null && round.buffers.length > 0;
-    if (mayFrame && this.#frameBudget.admits(this.#unsyncedBytes, this.#syncStartedAt)) {
+    const budget = this.#frameBudget;
+    if (mayFrame && budget.admits(this.#unsyncedBytes, round.hasLargeValue, this.#syncStartedAt)) {
       this.#segmentSync.commit(round.buffers, this.#onSynced);
     } else this.#segmentSync.sync(this.#onSynced);
   }
@@ -335,6 +339,7 @@ export class LogWriter {
     round.buffers.length = 0;
     round.done.length = 0;
     round.bytes = 0;
+    round.hasLargeValue = false;
     round.firstIndex = NO_INDEX;
     round.mustSync = false;
     round.step = null;
@@ -345,5 +350,13 @@ export class LogWriter {
 }
 
 function newRound(): CommitRound {
-  return { buffers: [], done: [], bytes: 0, firstIndex: NO_INDEX, mustSync: false, step: null };
+  return {
+    buffers: [],
+    done: [],
+    bytes: 0,
+    hasLargeValue: false,
+    firstIndex: NO_INDEX,
+    mustSync: false,
+    step: null,
+  };
 }

@@ -14,9 +14,10 @@ import { join } from 'node:path';
 import { Redis } from 'ioredis';
 import { beforeEach, expect, it, onTestFinished } from 'vitest';
 import { summarizeData } from '../../../src/cli/deploy/data-summary.js';
+import { PART_BYTES } from '../../../src/mail/queue/queue.js';
 import { incrName } from '../../../src/store/storage/manifest.js';
 import { RING_BYTES } from '../../../src/store/storage/ring/commit-ring.js';
-import { RING_NAME } from '../../../src/store/storage/ring/frame.js';
+import { decodeSector, RING_NAME, SECTOR_BYTES } from '../../../src/store/storage/ring/frame.js';
 import { DETACHED_RING_WARNING } from '../../../src/store/storage/ring/log-view.js';
 import { type RingContents, scanRing } from '../../../src/store/storage/ring/scan-ring.js';
 import { type Daemon, startAlone } from '../../harness/daemon.js';
@@ -58,6 +59,12 @@ async function writeAcrossWrap(): Promise<void> {
   client.disconnect();
 }
 
+function largestFrameBytes(): number {
+  const bytes = readFileSync(ring);
+  const length = bytes.length / SECTOR_BYTES;
+  return Math.max(...Array.from({ length }, (_, at) => decodeSector(bytes, at)?.length ?? 0));
+}
+
 /** Leaves only the synced part of the segment. */
 async function cutPower(): Promise<void> {
   await node.kill();
@@ -79,6 +86,16 @@ beforeEach(async () => {
   log = join(node.dataDir, 'appendonlydir');
   ring = join(log, RING_NAME);
   await writeUntilFramed();
+});
+
+it('writes the part of a mail body twice, but not a large batch of smaller values', async () => {
+  const client = new Redis(node.port);
+  onTestFinished(() => client.disconnect());
+  const batch = Array.from({ length: 30 }, () => 'v'.repeat(10_000));
+  await client.rpush('batch', ...batch);
+  expect(largestFrameBytes()).toBeLessThanOrEqual(64 * 1024);
+  await client.rpush('mixed', ...batch, 'v'.repeat(PART_BYTES));
+  expect(largestFrameBytes()).toBeGreaterThan(300_000 + PART_BYTES);
 });
 
 it('restore and deploy see the writes that only the ring has', async () => {

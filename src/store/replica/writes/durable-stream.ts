@@ -20,6 +20,8 @@ export interface RecordBytes {
   readonly endsSegment?: boolean;
   /** Sync this record under any fsync policy. */
   readonly mustSync?: boolean;
+  /** Lets a large commit go through the commit ring. */
+  readonly hasLargeValue?: boolean;
 }
 
 interface DiskWrite {

@@ -1,8 +1,11 @@
 // Decides which rounds are worth a frame. Framed bytes are written twice, which lowers the latency
-// of an occasional large round, but would halve the throughput of a stream of them.
+// of an occasional large value, but would halve the throughput of a stream. A round that is large
+// only because it has gathered many smaller values belongs to a stream, whatever its rate.
 
 /** A round up to this size is always framed. */
 const SMALL_ROUND_BYTES = 64 * 1024;
+/** A larger round needs a value of this size, such as a part of a mail body. */
+export const LARGE_VALUE_BYTES = SMALL_ROUND_BYTES;
 const BURST_BYTES = 2 * 2 ** 20;
 const DEBT_BYTES_MAX = 4 * 2 ** 20;
 const REFILL_BYTES_PER_MS = 16 * 1024;
@@ -14,8 +17,9 @@ export class FrameBudget {
   #idleSince = Number.NEGATIVE_INFINITY;
 
   /** Refused rounds run up a debt, so that no later part of a stream is framed. */
-  admits(roundBytes: number, now: number): boolean {
+  admits(roundBytes: number, hasLargeValue: boolean, now: number): boolean {
     if (roundBytes <= SMALL_ROUND_BYTES) return true;
+    if (!hasLargeValue) return false;
     const refill = (now - this.#idleSince) * REFILL_BYTES_PER_MS;
     const left = Math.min(BURST_BYTES, this.#bytes + refill) - roundBytes;
     this.#bytes = Math.max(-DEBT_BYTES_MAX, left);

@@ -2,7 +2,7 @@
 
 import { expect, it } from 'vitest';
 import { Rng } from '../../../../src/base/rng.js';
-import { CommandReader, encodeCommand } from '../../../../src/store/resp/request.js';
+import { CommandReader, encodeCommand, hasArgumentOf } from '../../../../src/store/resp/request.js';
 
 it('distinguishes consecutive commands whose prefixes differ in one byte', () => {
   const rng = new Rng(1);
@@ -17,4 +17,15 @@ it('distinguishes consecutive commands whose prefixes differ in one byte', () =>
   const reader = new CommandReader(payload);
   expect(commands.map(() => reader.next())).toEqual(commands);
   expect(reader.at).toBe(payload.length);
+});
+
+it('finds a large argument, and mistakes no content or count for its length', () => {
+  const has = (...commands: string[][]) =>
+    hasArgumentOf(Buffer.concat(commands.map(encodeCommand)), 100);
+  const small = ['SET', '', '\r\n$500\r\n'.padEnd(99)];
+  expect(has(small, small, ['SET', 'k', 'v'.repeat(100)])).toBe(true);
+  expect(has(['SET', 'k', 'v'.repeat(100)], small)).toBe(true);
+  expect(has(small, small, small)).toBe(false);
+  expect(has(Array(200).fill('a'))).toBe(false);
+  expect(has()).toBe(false);
 });

@@ -63,7 +63,7 @@ it('keeps a commit of 1 MB that only the ring has, and syncs a stream of them di
   await append(store, item(1));
   const neededRing: boolean[] = [];
   for (let index = 2; index <= 5; index++) {
-    await append(store, item(index, 1, 'v'.repeat(2 ** 20)));
+    await append(store, { ...item(index, 1, 'v'.repeat(2 ** 20)), hasLargeValue: true });
     const withoutRing = synced.afterPowerCut(directory, LOG_FOLDER);
     rmSync(`${withoutRing}/${LOG_FOLDER}/${RING_NAME}`);
     expect((await recordsIn(synced.afterPowerCut(directory, LOG_FOLDER))).length).toBe(index);

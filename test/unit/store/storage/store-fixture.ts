@@ -46,6 +46,7 @@ export function command(...words: string[]): string {
 }
 
 export interface Item {
+  readonly hasLargeValue?: boolean;
   readonly index: number;
   readonly term?: number;
   readonly bytes: Buffer;

@@ -9,7 +9,7 @@ const MB = 2 ** 20;
 function commit(budget: FrameBudget, sizes: number[], { syncMs = 5, pauseMs = 0, now = 0 }) {
   return sizes.filter((bytes) => {
     now += pauseMs;
-    const isFramed = budget.admits(bytes, now);
+    const isFramed = budget.admits(bytes, true, now);
     now += syncMs;
     budget.noteDurable(bytes, now);
     return isFramed;
@@ -37,4 +37,11 @@ it('frames small rounds during a stream, and large ones soon after it', () => {
   commit(budget, repeat(100, MB), {});
   expect(commit(budget, [64 * 1024, MB], { now: 500 })).toEqual([64 * 1024]);
   expect(commit(budget, [MB], { now: 900 })).toEqual([MB]);
+});
+
+it('frames no large round of small values, and keeps the budget for a large value', () => {
+  const budget = new FrameBudget();
+  for (let round = 0; round < 100; round++) expect(budget.admits(300_000, false, 0)).toBe(false);
+  expect(budget.admits(64 * 1024, false, 0)).toBe(true);
+  expect(budget.admits(MB, true, 0)).toBe(true);
 });
