@@ -3,14 +3,14 @@
 // may change it.
 
 import { KEYED_SUSPENSION_LEVEL } from '../../../base/feature-levels.js';
+import { GENERATION_KEYS, KeyGeneration } from './key-generation.js';
 
 const SCRIPTS_MAX = 128;
-/** A script has two generations of keys, which costs less per call than an exact LRU order. */
-const GENERATION_KEYS = 128;
 
+/** A script has two generations of keys, which costs less per call than an exact LRU order. */
 interface Generations {
-  recent: Set<string>;
-  older: Set<string>;
+  recent: KeyGeneration;
+  older: KeyGeneration;
 }
 
 type DumpedScript = readonly [name: string, recent: readonly string[], older: readonly string[]];
@@ -28,9 +28,12 @@ export class ScriptCompletions {
 
   add(script: string, key: string): void {
     const keys = this.#scripts.get(script) ?? this.#addScript(script);
-    if (keys.recent.add(key).size < GENERATION_KEYS) return;
-    keys.older = keys.recent;
-    keys.recent = new Set();
+    const { recent, older } = keys;
+    recent.add(key);
+    if (recent.size < GENERATION_KEYS) return;
+    older.reset();
+    keys.older = recent;
+    keys.recent = older;
     // A script with many keys is in use, so it becomes the last one to be evicted.
     this.#scripts.delete(script);
     this.#scripts.set(script, keys);
@@ -45,22 +48,35 @@ export class ScriptCompletions {
   dump(): readonly DumpedScript[] {
     return Array.from(this.#scripts, ([name, { recent, older }]) => [
       name,
-      [...recent],
-      [...older],
+      recent.keys(),
+      older.keys(),
     ]);
   }
 
   load(scripts: readonly DumpedScript[] = []): void {
     this.#scripts.clear();
     for (const [name, recent, older] of scripts) {
-      this.#scripts.set(name, { recent: new Set(recent), older: new Set(older) });
+      const keys = this.#addScript(name);
+      keys.recent.reset(recent);
+      keys.older.reset(older);
     }
   }
 
   #addScript(name: string): Generations {
-    if (this.#scripts.size >= SCRIPTS_MAX) this.#scripts.delete(this.#scripts.keys().next().value!);
-    const keys = { recent: new Set<string>(), older: new Set<string>() };
+    const keys =
+      this.#scripts.size < SCRIPTS_MAX
+        ? { recent: new KeyGeneration(), older: new KeyGeneration() }
+        : this.#evictOldest();
     this.#scripts.set(name, keys);
+    return keys;
+  }
+
+  /** Returns the emptied generations, because new ones are slow to allocate. */
+  #evictOldest(): Generations {
+    const [name, keys] = this.#scripts.entries().next().value!;
+    this.#scripts.delete(name);
+    keys.recent.reset();
+    keys.older.reset();
     return keys;
   }
 }
