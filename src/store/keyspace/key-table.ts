@@ -42,6 +42,7 @@ import { SlotIndex } from './slot-index.js';
 import { LookupKey } from './sought-key.js';
 import { SlotBits } from './undo/slot-bits.js';
 import {
+  type CollectionValue,
   isString,
   kindOf,
   openPacked,
@@ -456,12 +457,18 @@ export class KeyTable implements RecordOwner {
     const old = this.#slots.get(2 * slot);
     const { words } = this.#records.pageOf(old);
     const word = wordOffset(old);
+    const kind = storedKind(value);
+    if (kind === KIND.reference && this.#refersTo(words, word, value)) {
+      const before = value.accounted;
+      settle(value);
+      this.#addBytes(value.accounted - before);
+      return;
+    }
     const keyLength = words[word + 1]! >>> 3;
     const oldRoom = valueCapacityAt(words, word);
     this.#addBytes(-this.#valueBytesAt(old));
     if (this.#surplusOf !== null) this.#addSurplus(-this.#surplusAt(old));
     if ((words[word + 1]! & 7) === KIND.reference) this.#releaseHeapValue(words[word + 2]!);
-    const kind = storedKind(value);
     const room = capacityFor(kind, value, oldRoom);
     const units = recordUnits(keyLength, room);
     let position = old;
@@ -473,6 +480,12 @@ export class KeyTable implements RecordOwner {
     }
     this.#writeValue(position, kind, keyLength, value, room);
     this.#compactIfDue();
+  }
+
+  /** True if a large collection was edited in place, so that its record stays as it is. */
+  #refersTo(words: Int32Array, word: number, value: Value): value is CollectionValue {
+    if ((words[word + 1]! & 7) !== KIND.reference || this.#surplusOf !== null) return false;
+    return !isString(value) && this.#heapValues[words[word + 2]!] === value;
   }
 
   remove(slot: number): void {
@@ -712,16 +725,8 @@ export class KeyTable implements RecordOwner {
   }
 
   #storeHeapValue(value: StoredObject): number {
-    if (typeof value === 'object') {
-      value.accounted = value.bytes;
-      if (value instanceof ExternalString) {
-        this.#countExternal(value, 1);
-      } else if (value.type === 'string') {
-        value.keep();
-      } else if (value.type !== 'stream') {
-        (value.packed ?? value.rows!).keep();
-      }
-    }
+    if (typeof value === 'object') settle(value);
+    if (value instanceof ExternalString) this.#countExternal(value, 1);
     const number = this.#freeHeapIndexes.pop() ?? this.#heapValues.length;
     this.#heapValues[number] = value;
     return number;
@@ -750,6 +755,16 @@ export function inlineValue(
   if (kind === KIND.number) return integerAt(bytes, start, start + room);
   if (kind === KIND.raw) return RawString.copyOf(bytes, start, start + room);
   return openPacked(kind, limits, bytes, start, room);
+}
+
+/** Records the size of a value, and makes it independent of records and scratch buffers. */
+function settle(value: Exclude<StoredObject, string>): void {
+  value.accounted = value.bytes;
+  if (value.type === 'string') {
+    if (value instanceof RawString) value.keep();
+  } else if (value.type !== 'stream') {
+    (value.packed ?? value.rows!).keep();
+  }
 }
 
 function mayBeExternal(value: Value): boolean {

@@ -45,6 +45,8 @@ export class PoppedKeys {
   readonly #events: PoppedKeyEvents;
   readonly #databases: FollowedDatabase[];
   readonly #onDrop: (popped: PoppedKey) => void;
+  /** The key that was retained last, while it is followed. Pipelines often pop from one key. */
+  #last: PoppedKey | undefined;
 
   constructor(events: PoppedKeyEvents, onDrop: (popped: PoppedKey) => void = () => {}) {
     this.#events = events;
@@ -55,15 +57,16 @@ export class PoppedKeys {
 
   /** Follows a key until `release`. Call before an emptied key is deleted with its expiry. */
   retain(db: Database, key: string): PoppedKey {
-    const database = this.#databases[db.index]!;
-    let popped = database.keys.get(key);
+    let popped = this.#find(db.index, key);
     if (popped === undefined) {
+      const database = this.#databases[db.index]!;
       const expireAt = db.expireAt(key);
       popped = { database, key, expireAt, isDropped: false, references: 0 };
       database.keys.set(key, popped);
       if (this.size++ === 0) this.#events.update();
     }
     popped.references++;
+    this.#last = popped;
     return popped;
   }
 
@@ -76,8 +79,10 @@ export class PoppedKeys {
   }
 
   keyChanged(db: number, key: string, event: EventName): void {
-    const popped = this.#databases[db]!.keys.get(key);
+    const popped = this.#find(db, key);
     if (popped === undefined) return;
+    // Each pop reports its own event here, and should not pay for the lookups below.
+    if (popped.expireAt === 0 && (event === 'lpop' || event === 'rpop')) return;
     if (DROPPING_EVENTS.has(event) || this.hasExpired(popped)) this.dropKey(db, key);
     else if (this.#mayChangeExpiry(event)) {
       popped.expireAt = this.#events.keyspace.database(db).expireAt(key);
@@ -89,7 +94,7 @@ export class PoppedKeys {
   }
 
   dropKey(db: number, key: string): void {
-    const popped = this.#databases[db]!.keys.get(key);
+    const popped = this.#find(db, key);
     if (popped === undefined) return;
     popped.isDropped = true;
     this.#forget(popped);
@@ -107,7 +112,14 @@ export class PoppedKeys {
     databases[b].index = b;
   }
 
+  #find(db: number, key: string): PoppedKey | undefined {
+    const last = this.#last;
+    if (last !== undefined && last.key === key && last.database.index === db) return last;
+    return this.#databases[db]!.keys.get(key);
+  }
+
   #forget({ database, key }: PoppedKey): void {
+    this.#last = undefined;
     database.keys.delete(key);
     if (--this.size === 0) this.#events.update();
   }
