@@ -267,3 +267,5 @@ export const COMMANDLOG_LEVEL = 12;
 export const IDEMPOTENT_XADD_LEVEL = 12;
 /** Adds CLAIM in XREADGROUP. */
 export const READ_CLAIM_LEVEL = 12;
+/** Nodes append changes to their file of last known users, which 0.12.0 could not read. */
+export const USER_CHANGES_LEVEL = 12;

@@ -71,6 +71,9 @@ export interface UsersDump {
   readonly users: readonly UserDump[];
 }
 
+/** `changed` has the users that were created, edited or deleted. */
+type UsersListener = (changed: readonly User[]) => void;
+
 /** Updated in place, so that connections see each change. */
 export class User {
   readonly number: number;
@@ -123,6 +126,13 @@ export class User {
     return this.#replayed.permissions;
   }
 
+  dump(): UserDump {
+    const { number, name, passwordSince, rules } = this;
+    const endedLogins = this.endedLogins.dump();
+    const more = endedLogins === null ? {} : { endedLogins };
+    return { number, name, passwordSince, rules: rules.dump(), ...more };
+  }
+
   remove(): void {
     this.deleted = true;
     this.permissions = {
@@ -143,7 +153,7 @@ export class Users implements UsersHost {
   readonly #catalogue: Catalogue;
   readonly #isReserved: KeyPredicate | undefined;
   readonly #history: SettingHistory;
-  readonly #listeners: (() => void)[] = [];
+  readonly #listeners: UsersListener[] = [];
   readonly #byNumber = new Map<number, User>();
   readonly #byName = new Map<string, User>();
   /** The unrestricted internal user. Its name, as in Redis, has no space to break CLIENT LIST. */
@@ -155,6 +165,8 @@ export class Users implements UsersHost {
   #selectorCount = 0;
   /** The feature level of the cluster. */
   level = BASE_LEVEL;
+  /** Grows with each change. It is not replicated. */
+  version = 0;
 
   /**
    * `history` remembers the passwords that the default user has lost. Without `isReserved`, keys
@@ -177,7 +189,7 @@ export class Users implements UsersHost {
   }
 
   /** Calls `run` after each change or snapshot load. It must not change the state. */
-  onChange(run: () => void): void {
+  onChange(run: UsersListener): void {
     this.#listeners.push(run);
   }
 
@@ -187,6 +199,10 @@ export class Users implements UsersHost {
 
   find(name: string): User | undefined {
     return this.#byName.get(name);
+  }
+
+  withNumber(number: number): User | undefined {
+    return this.#byNumber.get(number);
   }
 
   /** The user who sent a run of writes; null for internal writes. */
@@ -215,8 +231,9 @@ export class Users implements UsersHost {
     const added = rules.selectors.length - (user?.rules.selectors.length ?? 0);
     const exceedsLimit = added > 0 && this.#selectorCount + added > SELECTORS_MAX;
     if (exceedsLimit && this.level >= BOUNDED_STATE_LEVEL) return TOO_MANY_USERS;
-    this.#replaceRules(user ?? this.#create(name), rules, now);
-    this.#notifyListeners();
+    const changed = user ?? this.#create(name);
+    this.#replaceRules(changed, rules, now);
+    this.#notifyListeners([changed]);
     return OK;
   }
 
@@ -279,52 +296,59 @@ export class Users implements UsersHost {
     const [, number, id = '', expires] = LOGOUT_PATTERN.exec(names[0] ?? '') ?? [];
     const leaving = this.#byNumber.get(Number(number));
     leaving?.endedLogins.add(id, Number(expires), now);
+    // A logout has changed the state even if the command now fails.
+    if (leaving !== undefined) this.#notifyListeners([leaving]);
     if (names.includes(this.default.name)) return CANNOT_REMOVE_DEFAULT;
-    let deleted = 0;
-    for (const name of names) {
-      const user = this.#byName.get(name);
-      if (user === undefined) continue;
-      this.#remove(user);
-      deleted++;
-    }
-    if (deleted > 0 || leaving !== undefined) this.#notifyListeners();
-    return deleted;
+    const deleted = [...new Set(names)].flatMap((name) => this.#byName.get(name) ?? []);
+    for (const user of deleted) this.#remove(user);
+    if (deleted.length > 0) this.#notifyListeners(deleted);
+    return deleted.length;
   }
 
   dump(): UsersDump {
-    const users = [...this.#byNumber.values()].map((user) => {
-      const { number, name, passwordSince, rules } = user;
-      const endedLogins = user.endedLogins.dump();
-      const more = endedLogins === null ? {} : { endedLogins };
-      return { number, name, passwordSince, rules: rules.dump(), ...more };
-    });
-    return { next: this.#next, users };
+    return this.dumpOf(this.#byNumber.values());
+  }
+
+  dumpOf(users: Iterable<User>): UsersDump {
+    return { next: this.#next, users: Array.from(users, (user) => user.dump()) };
   }
 
   /** Reuses the objects of existing users, because connections refer to them. */
   load({ next, users }: UsersDump): void {
     const before = new Map(this.#byNumber);
+    const changed: User[] = [];
     this.#byNumber.clear();
     this.#byName.clear();
     this.#rulesBytes = 0;
     this.#selectorCount = 0;
     this.#next = next;
-    for (const { number, name, passwordSince, rules: dump, endedLogins } of users) {
-      const rules = new UserRules(this.#catalogue, dump);
-      const known = before.get(number);
-      const user =
-        known?.name === name
-          ? known
-          : new User(number, name, rules, passwordSince, this.#isReserved);
-      user.passwordSince = passwordSince;
-      user.endedLogins.load(endedLogins);
-      user.setRules(rules);
+    for (const dump of users) {
+      const known = before.get(dump.number);
+      // Other shards load all users at each change, and compiling rules costs more than comparing.
+      if (known !== undefined && JSON.stringify(known.dump()) === JSON.stringify(dump)) {
+        this.#add(known);
+        continue;
+      }
+      const user = this.#restore(dump, known?.name === dump.name ? known : undefined);
       this.#add(user);
+      changed.push(user);
     }
     for (const user of before.values()) {
-      if (this.#byNumber.get(user.number) !== user) user.remove();
+      if (this.#byNumber.get(user.number) === user) continue;
+      user.remove();
+      changed.push(user);
     }
-    this.#notifyListeners();
+    this.#notifyListeners(changed);
+  }
+
+  #restore(dump: UserDump, known: User | undefined): User {
+    const { number, name, passwordSince } = dump;
+    const rules = new UserRules(this.#catalogue, dump.rules);
+    known?.setRules(rules);
+    const user = known ?? new User(number, name, rules, passwordSince, this.#isReserved);
+    user.passwordSince = passwordSince;
+    user.endedLogins.load(dump.endedLogins);
+    return user;
   }
 
   #add(user: User): void {
@@ -345,8 +369,9 @@ export class Users implements UsersHost {
     this.#selectorCount += sign * user.rules.selectors.length;
   }
 
-  #notifyListeners(): void {
-    for (const listener of this.#listeners) listener();
+  #notifyListeners(changed: readonly User[]): void {
+    this.version++;
+    for (const listener of this.#listeners) listener(changed);
   }
 }
 

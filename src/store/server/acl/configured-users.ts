@@ -23,6 +23,14 @@ type UserDefinitions = readonly ConfiguredUser[] | null;
 /** The hash of each user's rules, by name. */
 type Fingerprints = ReadonlyMap<string, string>;
 
+interface Comparison {
+  /** The configured rules as text, by name. */
+  readonly wanted: ReadonlyMap<string, string>;
+  /** The version of the cluster's users that was compared. */
+  readonly version: number;
+  readonly differing: readonly ConfiguredUser[];
+}
+
 interface UsersOptions {
   readonly disk: Disk;
   readonly hold: ConnectionHold;
@@ -47,14 +55,18 @@ function fingerprintsOf(definitions: UserDefinitions): Fingerprints {
   return new Map(definitions?.map(({ name, rules }) => [name, sha256(JSON.stringify(rules))]));
 }
 
+function rulesByName(users: Users): ReadonlyMap<string, string> {
+  return new Map(users.all.map(({ name, rules }) => [name, String(rules)]));
+}
+
 export class ConfiguredUsers {
   readonly #options: UsersOptions;
   readonly #path: string;
   #definitions: UserDefinitions;
   #lastApplied: { readonly cluster: string; readonly users: Fingerprints } | null = null;
   #needsSync: boolean;
-  /** The users of each list of definitions, cached because INFO compares them. */
-  readonly #builtUsers = new WeakMap<readonly ConfiguredUser[], Users>();
+  /** The latest comparison of each list of definitions with the cluster, which INFO shows. */
+  readonly #comparisons = new WeakMap<readonly ConfiguredUser[], Comparison>();
   #isSyncing = false;
   #lastError = '';
 
@@ -153,13 +165,16 @@ export class ConfiguredUsers {
   #usersThatDiffer(
     { group, commands }: Server,
     definitions: readonly ConfiguredUser[],
-  ): ConfiguredUser[] {
-    const wanted = this.#builtUsers.get(definitions) ?? buildUsers(definitions, commands);
-    this.#builtUsers.set(definitions, wanted);
-    const rulesOf = (users: Users, name: string): string => String(users.find(name)?.rules);
-    return definitions.filter(
-      ({ name }) => rulesOf(wanted, name) !== rulesOf(group.machine.users, name),
+  ): readonly ConfiguredUser[] {
+    const { users } = group.machine;
+    const last = this.#comparisons.get(definitions);
+    if (last?.version === users.version) return last.differing;
+    const wanted = last?.wanted ?? rulesByName(buildUsers(definitions, commands));
+    const differing = definitions.filter(
+      ({ name }) => wanted.get(name) !== String(users.find(name)?.rules),
     );
+    this.#comparisons.set(definitions, { wanted, version: users.version, differing });
+    return differing;
   }
 
   #aclCommands(server: Server, definitions: readonly ConfiguredUser[]): (readonly string[])[] {

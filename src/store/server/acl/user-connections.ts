@@ -1,22 +1,30 @@
 // Like Redis, disconnects clients whose user was deleted or lost access to a subscribed channel.
 // Disabling a user keeps its existing connections.
 
+import type { User } from '../../machine/acl/users.js';
 import type { Client } from '../client.js';
 import { PubSub } from '../pubsub/pubsub.js';
 import type { Server } from '../server.js';
 
 export function followUsers(server: Server): void {
   const { clients, clock, group } = server;
+  let unchecked = new Set<User>();
   const check = (): void => {
-    for (const client of [...clients.values()]) {
+    const changed = unchecked;
+    unchecked = new Set();
+    for (const client of [...clients.values()].filter(({ user }) => changed.has(user))) {
       if (!client.user.deleted && !hasLostChannel(client, server)) continue;
       // In a sharded cluster, a client that deletes its own user is still waiting for the reply.
       if (client.blocked && client.lastCommand === 'acl|deluser') client.closesAfterReply = true;
       else client.close('soon');
     }
   };
-  // Defer the check, so that the reply to ACL DELUSER is sent first.
-  group.machine.users.onChange(() => clock.endOfTurn(check));
+  group.machine.users.onChange((changed) => {
+    const isScheduled = unchecked.size > 0;
+    for (const user of changed) unchecked.add(user);
+    // Defer the check, so that the reply to ACL DELUSER is sent first.
+    if (!isScheduled && unchecked.size > 0) clock.endOfTurn(check);
+  });
 }
 
 function hasLostChannel(client: Client, server: Server): boolean {

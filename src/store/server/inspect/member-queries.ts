@@ -32,7 +32,7 @@ let profileCount = 0;
 /** Answers a member's request. The answer is null if this node cannot give one. */
 export function activityReport(server: Server, request: string): string {
   const [, topic = '', number, ...args] = request.split(' ');
-  const user = server.group.machine.users.all.find((each) => each.number === Number(number));
+  const user = server.group.machine.users.withNumber(Number(number));
   const isKnown = user !== undefined && Object.hasOwn(HANDLERS, topic);
   const answer = isKnown ? HANDLERS[topic as Topic](new Viewer(server, user), args) : null;
   return ACTIVITY_REPORT + JSON.stringify(answer);
