@@ -61,7 +61,7 @@ export class ClusterSettings implements ScriptLimits {
       return this.#applyEdits(pairs[1] ?? '');
     if (pairs[0] === DECLARATIONS_PARAMETER && this.level >= KEY_RULES_LEVEL)
       return this.keyRules.change(pairs[1] ?? '');
-    const texts = new Map(this.#explicitValues);
+    const texts = new Map(this.dump());
     for (let at = 0; at < pairs.length; at += 2) {
       const [name, text = ''] = pairs.slice(at, at + 2) as [string, string?];
       if (levelOfSetting(name) > this.level) return this.#levelTooLow(name);
@@ -75,6 +75,7 @@ export class ClusterSettings implements ScriptLimits {
   }
 
   dump(): readonly ConfigPair[] {
+    this.keyRules.updateText();
     return [...this.#explicitValues];
   }
 

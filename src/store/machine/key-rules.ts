@@ -6,18 +6,20 @@
 
 import { parseJson } from '../../base/json.js';
 import {
-  covers,
-  DECLARED_KINDS,
-  DEFAULT_DECLARATIONS,
   type DeclaredKind,
   hasProperty,
-  isDeclaredByDefault,
-  isPrefixKind,
   type KeyDeclaration,
   type KeyProperty,
 } from '../../base/key-declarations.js';
 import { PrefixMap } from '../../base/prefix-map.js';
 import { ErrorReply, OK, type Reply } from '../resp/reply.js';
+import {
+  type DeclaredRow,
+  DeclaredRules,
+  ROWS_MAX,
+  ROWS_PER_USER_MAX,
+  rowsIn,
+} from './declared-rules.js';
 
 /**
  * `cache` keys are evicted as the policy says. `counter` keys are evicted only while the policy
@@ -31,26 +33,10 @@ export interface KeyRule {
   readonly source: 'setting' | 'default' | 'declared';
 }
 
-interface DeclaredRule extends KeyRule {
-  readonly kind: DeclaredKind;
-}
-
-/** The rules that give one property. */
-interface RuleIndex {
-  readonly keys: ReadonlyMap<string, KeyRule>;
-  readonly prefixes: PrefixMap<KeyRule>;
-}
-
-type DeclaredRow = readonly [kind: DeclaredKind, name: string, userNumber: number];
-
 /** The parameter of a logged CONFIG SET that changes the declarations. Clients cannot set it. */
 export const DECLARATIONS_PARAMETER = 'helios-key-rules';
 export const DECLARED_NAME_BYTES_MAX = 512;
-/** Counted separately for queues, so that they leave room for a user's rate limits and secrets. */
-export const ROWS_PER_USER_MAX = 1000;
-const ROWS_MAX = 10_000;
 
-const SOURCES = ['cache-prefixes', 'kept-prefixes', DECLARATIONS_PARAMETER];
 export const TOO_MANY_ROWS = new ErrorReply(
   `NOPERM a user can declare ${ROWS_PER_USER_MAX} queues and as many other key rules, and all ` +
     `users ${ROWS_MAX} rules; declare a common prefix, or remove old rules with KEYRULES FORGET`,
@@ -59,20 +45,25 @@ export const TOO_MANY_ROWS = new ErrorReply(
 export class KeyRuleTable {
   /** Grows whenever the rules change. It is not replicated. */
   version = 0;
-  /** The operator's rules, the defaults, and then the declarations. */
-  rules: readonly KeyRule[] = [];
   /** The class of the keys that no rule matches. */
   unmatchedClass: 'cache' | 'kept' = 'cache';
   readonly #texts: Map<string, string>;
-  #loadedTexts: readonly string[] = [];
-  #declared: readonly DeclaredRow[] = [];
-  #operatorRules = new PrefixMap<KeyRule>([]);
-  #declaredRules = indexByProperty([]);
+  #operatorTexts = ['', ''];
+  #operatorList: readonly KeyRule[] = [];
+  #operatorRules = new PrefixMap<KeyRule>();
+  #declared = new DeclaredRules([]);
+  /** The declarations as `#texts` has them; null if they have changed since. */
+  #declaredText: string | null = '';
 
   /** `texts` are the explicit values of the cluster settings. */
   constructor(texts: Map<string, string>) {
     this.#texts = texts;
     this.reload();
+  }
+
+  /** The operator's rules, the defaults, and then the declarations. */
+  get rules(): readonly KeyRule[] {
+    return [...this.#operatorList, ...this.#declared.rules];
   }
 
   /** Depends only on the key's name and on `version`. */
@@ -85,16 +76,16 @@ export class KeyRuleTable {
 
   /** The rule that decides. An operator's rule can keep a library's keys, but not release them. */
   ruleOf(key: string): KeyRule | undefined {
-    return this.#declaredRules.kept.keys.get(key) ?? this.ruleOfPrefix(key);
+    return this.#declared.byProperty.kept.keys.get(key) ?? this.ruleOfPrefix(key);
   }
 
   /** The rule of the keys that begin with `prefix`, unless a longer rule matches them. */
   ruleOfPrefix(prefix: string): KeyRule | undefined {
-    const kept = this.#declaredRules.kept.prefixes.find(prefix);
+    const kept = this.#declared.byProperty.kept.prefixes.find(prefix);
     if (kept !== undefined) return kept;
     const chosen = this.#operatorRules.find(prefix);
     if (chosen?.kind === 'kept') return chosen;
-    return this.#declaredRules.counters.prefixes.find(prefix) ?? chosen;
+    return this.#declared.byProperty.counters.prefixes.find(prefix) ?? chosen;
   }
 
   /** The operator's rules that match the key, whether or not they decide. */
@@ -104,7 +95,7 @@ export class KeyRuleTable {
 
   /** True if a default or a declaration gives the key this property. */
   declares(property: KeyProperty, key: string): boolean {
-    const { keys, prefixes } = this.#declaredRules[property];
+    const { keys, prefixes } = this.#declared.byProperty[property];
     // ACL checks pass every argument of a command, and a lookup would hash a large value.
     if (key.length <= DECLARED_NAME_BYTES_MAX && keys.has(key)) return true;
     return prefixes.find(key) !== undefined;
@@ -112,55 +103,53 @@ export class KeyRuleTable {
 
   /** True if the declaration would add nothing. */
   has(declaration: KeyDeclaration): boolean {
-    return isCovered(declaration, this.#declared);
+    return this.#declared.covers(declaration);
+  }
+
+  /** True if a declaration, not a default, has this name. */
+  isDeclared(name: string): boolean {
+    return this.#declared.hasName(name);
   }
 
   /** Applies the value of a logged CONFIG SET, which `declareCommand` or `forgetCommand` built. */
   change(json: string): Reply {
     const change = parseJson(json);
-    const rows =
+    const count =
       typeof change === 'string'
-        ? this.#declared.filter(([, name]) => name !== change)
-        : this.#withRows(rowsIn(change));
-    if (rows === null) return TOO_MANY_ROWS;
-    this.#texts.set(DECLARATIONS_PARAMETER, JSON.stringify(rows));
-    this.reload();
+        ? this.#declared.forget(change)
+        : this.#declared.declare(rowsIn(change));
+    if (count === null) return TOO_MANY_ROWS;
+    // The text takes its place among the settings now, because a dump has them in that order.
+    this.#texts.set(DECLARATIONS_PARAMETER, '');
+    this.#declaredText = null;
+    if (count > 0) this.version++;
     return OK;
   }
 
-  /** Null if the rows do not fit. A wider prefix replaces the same user's narrower ones. */
-  #withRows(added: readonly DeclaredRow[]): readonly DeclaredRow[] | null {
-    let rows = this.#declared;
-    for (const row of added) {
-      const [kind, name, user] = row;
-      if (isCovered([kind, name], rows)) continue;
-      const isReplaced = (old: DeclaredRow): boolean =>
-        old[2] === user && covers([kind, name], [old[0], old[1]]);
-      rows = [...rows.filter((old) => !isReplaced(old)), row];
-      const sharesQuota = (other: DeclaredRow): boolean =>
-        other[2] === user && (other[0] === 'queue') === (kind === 'queue');
-      const ownCount = rows.filter(sharesQuota).length;
-      if (ownCount > ROWS_PER_USER_MAX || rows.length > ROWS_MAX) return null;
-    }
-    return rows;
+  /** Call before reading all settings. A change leaves the text of the whole table to this call. */
+  updateText(): void {
+    if (this.#declaredText !== null) return;
+    this.#declaredText = JSON.stringify(this.#declared.rows);
+    this.#texts.set(DECLARATIONS_PARAMETER, this.#declaredText);
   }
 
-  /** Call after the settings have changed. */
+  /** Call after all settings have been replaced. */
   reload(): void {
-    const texts = SOURCES.map((name) => this.#texts.get(name) ?? '');
-    if (texts.every((text, at) => text === this.#loadedTexts[at])) return;
-    this.#loadedTexts = texts;
-    const [cache, kept, declared] = texts as [string, string, string];
-    this.#declared = rowsIn(parseJson(declared));
-    const ofOperator = [...settingRules('cache', cache), ...settingRules('kept', kept)];
-    const ofLibraries = [
-      ...DEFAULT_DECLARATIONS.map(([kind, name]) => ({ kind, name, source: 'default' as const })),
-      ...this.#declared.map(([kind, name]) => ({ kind, name, source: 'declared' as const })),
-    ];
-    this.#operatorRules = new PrefixMap(byName(ofOperator));
-    this.#declaredRules = indexByProperty(ofLibraries);
+    const textOf = (name: string): string => this.#texts.get(name) ?? '';
+    this.#loadOperatorRules(textOf('cache-prefixes'), textOf('kept-prefixes'));
+    const declared = textOf(DECLARATIONS_PARAMETER);
+    if (declared === this.#declaredText) return;
+    this.#declaredText = declared;
+    this.#declared = new DeclaredRules(rowsIn(parseJson(declared)));
+    this.version++;
+  }
+
+  #loadOperatorRules(cache: string, kept: string): void {
+    if (cache === this.#operatorTexts[0] && kept === this.#operatorTexts[1]) return;
+    this.#operatorTexts = [cache, kept];
+    this.#operatorList = [...settingRules('cache', cache), ...settingRules('kept', kept)];
+    this.#operatorRules = new PrefixMap(this.#operatorList.map((rule) => [rule.name, rule]));
     this.unmatchedClass = cache === '' ? 'cache' : 'kept';
-    this.rules = [...ofOperator, ...ofLibraries];
     this.version++;
   }
 }
@@ -178,37 +167,4 @@ export function forgetCommand(name: string): string[] {
 function settingRules(kind: 'cache' | 'kept', text: string): KeyRule[] {
   const names = new Set(text.split(/[\s,]+/).filter(Boolean));
   return [...names].map((name) => ({ kind, name, source: 'setting' }));
-}
-
-function isCovered(declaration: KeyDeclaration, rows: readonly DeclaredRow[]): boolean {
-  const isCovering = ([kind, name]: DeclaredRow): boolean => covers([kind, name], declaration);
-  return isDeclaredByDefault(declaration) || rows.some(isCovering);
-}
-
-function indexByProperty(rules: readonly DeclaredRule[]): Record<KeyProperty, RuleIndex> {
-  const indexOf = (property: KeyProperty): RuleIndex => {
-    const giving = rules.filter(({ kind }) => hasProperty(kind, property));
-    return {
-      keys: new Map(byName(giving.filter(({ kind }) => !isPrefixKind(kind)))),
-      prefixes: new PrefixMap(byName(giving.filter(({ kind }) => isPrefixKind(kind)))),
-    };
-  };
-  return {
-    kept: indexOf('kept'),
-    counters: indexOf('counters'),
-    reserved: indexOf('reserved'),
-    runs: indexOf('runs'),
-    drains: indexOf('drains'),
-  };
-}
-
-function byName(rules: readonly KeyRule[]): [string, KeyRule][] {
-  return rules.map((rule) => [rule.name, rule]);
-}
-
-/** Skips malformed rows, and the kinds of later versions. */
-function rowsIn(value: unknown): readonly DeclaredRow[] {
-  const isRow = (row: unknown): row is DeclaredRow =>
-    Array.isArray(row) && DECLARED_KINDS.includes(row[0]) && typeof row[1] === 'string';
-  return Array.isArray(value) ? value.filter(isRow) : [];
 }

@@ -8,12 +8,8 @@
 import type { KeyDeclaration } from '../../base/key-declarations.js';
 import type { Logger } from '../../observe/logger.js';
 import { Pacer } from '../../platform/pacer.js';
-import {
-  DECLARED_NAME_BYTES_MAX,
-  declareCommand,
-  ROWS_PER_USER_MAX,
-  TOO_MANY_ROWS,
-} from '../machine/key-rules.js';
+import { ROWS_PER_USER_MAX } from '../machine/declared-rules.js';
+import { DECLARED_NAME_BYTES_MAX, declareCommand, TOO_MANY_ROWS } from '../machine/key-rules.js';
 import { ProtectedKeys } from '../machine/replay/protected-keys.js';
 import { ErrorReply } from '../resp/reply.js';
 import type { Server } from './server.js';

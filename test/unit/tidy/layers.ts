@@ -29,7 +29,7 @@ export const MAY_IMPORT: Readonly<Record<string, string>> = {
   'store/server': `store/resp store/commands store/keyspace store/machine/machine
     store/machine/payload store/machine/acl/users store/machine/pops/ store/machine/replay/
     store/machine/sharding/
-    store/machine/subscriber-table store/machine/key-rules
+    store/machine/subscriber-table store/machine/key-rules store/machine/declared-rules
     store/storage/rdb/migrated-value store/replica/group store/backup store/settings ${SHARED}`,
   'store/metrics': `store/server/server store/server/info/process store/server/info/sections
     store/server/sharding/cluster-view store/replica/group service base platform observe`,

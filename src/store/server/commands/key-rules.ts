@@ -90,8 +90,7 @@ function declare(client: Client, args: Args, server: Server): ServerResult {
 }
 
 function forget(client: Client, args: Args, server: Server): ServerResult {
-  const { rules } = server.group.machine.settings.keyRules;
-  if (!rules.some(({ name, source }) => source === 'declared' && name === args[2])) {
+  if (!server.group.machine.settings.keyRules.isDeclared(args[2]!)) {
     return refusal('no declared key rule has that name');
   }
   return defer(client, writeOwnChange(server, forgetCommand(args[2]!)));

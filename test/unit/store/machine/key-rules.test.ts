@@ -1,11 +1,17 @@
 // The table of key rules: which rule decides, what is refused, and its limits.
 
-import { expect, it } from 'vitest';
+import { expect, it, vi } from 'vitest';
 import { KEY_RULES_LEVEL } from '../../../../src/base/feature-levels.js';
-import type { KeyDeclaration } from '../../../../src/base/key-declarations.js';
+import {
+  covers,
+  DECLARED_KINDS,
+  type KeyDeclaration,
+} from '../../../../src/base/key-declarations.js';
+import { Rng } from '../../../../src/base/rng.js';
 import { ClusterSettings } from '../../../../src/store/machine/cluster-settings.js';
 import { declareCommand, forgetCommand } from '../../../../src/store/machine/key-rules.js';
 import { ErrorReply, OK } from '../../../../src/store/resp/reply.js';
+import { iteratedEntries } from '../../../harness/iterated-entries.js';
 
 function setUp(...pairs: string[]) {
   const settings = new ClusterSettings();
@@ -80,4 +86,68 @@ it('below their feature level, the rules cannot be changed', () => {
   settings.level = KEY_RULES_LEVEL - 1;
   expect(declare(1, ['kept', 'a:'])).toBeInstanceOf(ErrorReply);
   expect(settings.set(['cache-prefixes', 'a:'])).toBeInstanceOf(ErrorReply);
+});
+
+it("a change neither visits nor encodes other users' rules", () => {
+  const { settings, declare } = setUp();
+  declare(1, ...Array.from({ length: 500 }, (_, n): KeyDeclaration => ['queue', `a:{${n}}:`]));
+  using texts = vi.spyOn(JSON, 'stringify');
+  const change = (): void => {
+    declare(2, ['queue', 'b:{1}:']);
+    settings.set(forgetCommand('a:{7}:').slice(2));
+  };
+  expect(iteratedEntries(change)).toBeLessThan(100);
+  expect(texts.mock.results.map(({ value }) => value).join('').length).toBeLessThan(100);
+});
+
+it('a refused declaration changes nothing, even the rules that it would have replaced', () => {
+  const { settings, declare } = setUp();
+  declare(1, ...Array.from({ length: 1000 }, (_, n): KeyDeclaration => ['kept', `a:{${n}}:`]));
+  const before = settings.keyRules.rules;
+  expect(declare(1, ['kept', 'a:{7}'], ['kept', 'b:'])).toBeInstanceOf(ErrorReply);
+  expect(settings.keyRules.rules).toEqual(before);
+});
+
+it('random changes give the rows of a plain list, and the answers of a restarted member', () => {
+  const rng = new Rng(1);
+  const pick = <T>(items: readonly T[]): T => items[Math.floor(rng.float() * items.length)]!;
+  const names = ['a', 'ab', 'abc', 'abd', 'b', 'ba', 'helios:mail:', 'helios:mail:x'];
+  const { settings, declare } = setUp();
+  const restarted = new ClusterSettings();
+  const answers = ({ keyRules }: ClusterSettings) =>
+    names.map((key) => [keyRules.ruleOf(key), keyRules.declares('runs', key)]);
+  const defaults = new ClusterSettings().keyRules;
+  let rows: (readonly [...KeyDeclaration, number])[] = [];
+  for (let step = 0; step < 1000; step++) {
+    if (rng.float() < 0.5) {
+      const name = pick(names);
+      settings.set(forgetCommand(name).slice(2));
+      rows = rows.filter((row) => row[1] !== name);
+    } else {
+      const user = pick([1, 2]);
+      const added = [1, 2, 3].map((): KeyDeclaration => [pick(DECLARED_KINDS), pick(names)]);
+      declare(user, ...added);
+      for (const each of added) {
+        if (defaults.has(each) || rows.some(([kind, name]) => covers([kind, name], each))) continue;
+        rows = rows.filter(([kind, name, owner]) => owner !== user || !covers(each, [kind, name]));
+        rows.push([...each, user]);
+      }
+    }
+    if (rng.float() < 0.5) continue;
+    expect(settings.dump()).toEqual([['helios-key-rules', JSON.stringify(rows)]]);
+    restarted.load(settings.dump());
+    expect(answers(settings)).toEqual(answers(restarted));
+  }
+});
+
+it('a snapshot and other settings work with declarations that no dump has seen', () => {
+  const { settings, declare, classes } = setUp();
+  const empty = settings.dump();
+  declare(1, ['kept', 'a:']);
+  settings.set(['maxmemory', '100']);
+  expect(classes('a:1')).toEqual(['kept']);
+  expect(settings.dump().map(([name]) => name)).toEqual(['helios-key-rules', 'maxmemory']);
+  declare(1, ['kept', 'b:']);
+  settings.load(empty);
+  expect(classes('a:1', 'b:1')).toEqual(['cache', 'cache']);
 });
