@@ -517,6 +517,7 @@ export interface FunctionLibrary {
 /** The function libraries, as FUNCTION and FCALL use them. A failed change has no effect. */
 export interface FunctionHost {
   readonly libraries: readonly FunctionLibrary[];
+  readonly libraryCount: number;
   readonly functionCount: number;
   /** Null if there is no such function. */
   rightsOf(functionName: string): ScriptRights | null;

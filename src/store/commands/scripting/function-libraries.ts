@@ -55,6 +55,11 @@ export class FunctionLibraries implements FunctionHost {
   readonly #functions = new Map<string, FunctionEntry>();
   readonly #interpreter: LuaInterpreter;
   readonly #scriptRun: ScriptRun;
+  /** What all libraries together contribute to each of LIBRARY_LIMITS. */
+  readonly #totals = LIBRARY_LIMITS.map(() => 0);
+  #sourceBytes = 0;
+  /** Null after a change. */
+  #digest: string | null = null;
   #engines = new Map<StringHash, LibraryEngine>();
   /** The string hash of the current feature level. */
   #hash: StringHash = 'stock';
@@ -116,7 +121,11 @@ export class FunctionLibraries implements FunctionHost {
 
   /** Size of the source code. */
   get bytes(): number {
-    return this.libraries.reduce((sum, { code }) => sum + code.length, 0);
+    return this.#sourceBytes;
+  }
+
+  get libraryCount(): number {
+    return this.#libraries.size;
   }
 
   get libraries(): readonly FunctionLibrary[] {
@@ -125,7 +134,10 @@ export class FunctionLibraries implements FunctionHost {
 
   /** A checksum of the libraries and their order. */
   get digest(): string {
-    return sha1Hex([...this.#libraries.values()].map(({ program }) => program.name).join());
+    this.#digest ??= sha1Hex(
+      [...this.#libraries.values()].map(({ program }) => program.name).join(),
+    );
+    return this.#digest;
   }
 
   get functionCount(): number {
@@ -175,10 +187,23 @@ export class FunctionLibraries implements FunctionHost {
     return existed;
   }
 
+  /** The name must be free. */
+  #addLibrary(library: Library): void {
+    this.#libraries.set(library.name, library);
+    this.#adjustTotals(library, 1);
+  }
+
+  #adjustTotals(library: Library, sign: 1 | -1): void {
+    for (const [at, { of }] of LIBRARY_LIMITS.entries()) this.#totals[at]! += sign * of(library);
+    this.#sourceBytes += sign * library.code.length;
+    this.#digest = null;
+  }
+
   #removeLibrary(name: string): boolean {
     const library = this.#libraries.get(name);
     if (library === undefined) return false;
     this.#libraries.delete(name);
+    this.#adjustTotals(library, -1);
     for (const each of library.functions) this.#functions.delete(each.name.toLowerCase());
     return true;
   }
@@ -210,8 +235,9 @@ export class FunctionLibraries implements FunctionHost {
         const known = this.#libraries.get(name);
         return known?.code === code ? known : this.#compileStored(name, code, body);
       });
-      this.#libraries.clear();
-      for (const library of libraries) this.#libraries.set(library.name, library);
+      this.#clear();
+      const byName = new Map(libraries.map((library) => [library.name, library]));
+      for (const library of byName.values()) this.#addLibrary(library);
       this.#rebuildIndex();
       return null;
     } catch (error) {
@@ -244,13 +270,13 @@ export class FunctionLibraries implements FunctionHost {
   /** Libraries from an earlier version may exceed a limit. They can change, but not grow. */
   #checkLimits(added: readonly Library[], policy: RestorePolicy): void {
     if (!this.#enforcesLimits) return;
-    const before = [...this.#libraries.values()];
-    const names = new Set(added.map(({ name }) => name));
-    const kept = policy === 'flush' ? [] : before.filter(({ name }) => !names.has(name));
-    for (const { text, max, of } of LIBRARY_LIMITS) {
+    const replaced = added.flatMap(({ name }) => this.#libraries.get(name) ?? []);
+    for (const [at, { text, max, of }] of LIBRARY_LIMITS.entries()) {
       const total = (libraries: readonly Library[]): number =>
         libraries.reduce((sum, library) => sum + of(library), 0);
-      if (total(kept) + total(added) <= Math.max(max, total(before))) continue;
+      const before = this.#totals[at]!;
+      const kept = policy === 'flush' ? 0 : before - total(replaced);
+      if (kept + total(added) <= Math.max(max, before)) continue;
       throw new ErrorReply(`OOM a cluster holds at most ${text}; use FUNCTION DELETE to make room`);
     }
   }
@@ -258,6 +284,9 @@ export class FunctionLibraries implements FunctionHost {
   #clear(): void {
     this.#libraries.clear();
     this.#functions.clear();
+    this.#totals.fill(0);
+    this.#sourceBytes = 0;
+    this.#digest = null;
   }
 
   #rebuildIndex(): void {
@@ -318,7 +347,7 @@ export class FunctionLibraries implements FunctionHost {
     if (this.#hasExactIndex) for (const name of names) this.#removeLibrary(name);
     for (const library of libraries) {
       this.#removeLibrary(library.name);
-      this.#libraries.set(library.name, library);
+      this.#addLibrary(library);
       this.#indexFunctions(library);
     }
     if (this.#hasExactIndex && this.#hasDuplicates) this.#rebuildIndex();

@@ -103,9 +103,8 @@ function libraryReply({ name, functions, code }: FunctionLibrary, withCode: bool
 }
 
 function functionStats(context: CommandContext): Reply {
-  const { libraries } = scriptingOf(context).functions;
-  const count = libraries.reduce((sum, { functions }) => sum + functions.length, 0);
-  const lua = new MapReply(['libraries_count', libraries.length, 'functions_count', count]);
+  const { libraryCount, functionCount } = scriptingOf(context).functions;
+  const lua = new MapReply(['libraries_count', libraryCount, 'functions_count', functionCount]);
   return new MapReply(['running_script', null, 'engines', new MapReply(['LUA', lua])]);
 }
 

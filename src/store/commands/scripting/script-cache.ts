@@ -4,6 +4,7 @@
 import { assert } from '../../../base/assert.js';
 import { BOUNDED_STATE_LEVEL } from '../../../base/feature-levels.js';
 import { keyOfMarker, MARKERS_MAX } from '../../../base/marker-scripts.js';
+import { RecencyList } from '../../../base/recency-list.js';
 import { sha1Hex } from '../../../base/sha1.js';
 import { ErrorReply } from '../../resp/reply.js';
 import { type CachedScript, parseHeader } from './shebang.js';
@@ -29,7 +30,7 @@ function storedScript(body: string): CachedScript {
 
 /** Scripts in insertion order, with their total size. */
 class ScriptGroup {
-  readonly scripts = new Set<CachedScript>();
+  readonly scripts = new RecencyList<CachedScript>();
   bytes = 0;
 
   get size(): number {
@@ -133,12 +134,9 @@ export class ScriptCache {
     if (script === this.#lastUsed) return;
     this.#lastUsed = script;
     this.turnover += Math.max(1 / EVICTABLE_MAX, script.body.length / EVICTABLE_BYTES_MAX);
-    if (this.#evictable.delete(script)) {
-      this.#evictable.add(script);
-    } else if (!this.has(script.sha)) {
-      this.#add(script, this.isBounded ? this.#evictable : this.#legacyScripts);
-      this.#evict();
-    }
+    if (this.#evictable.scripts.touch(script) || this.has(script.sha)) return;
+    this.#add(script, this.isBounded ? this.#evictable : this.#legacyScripts);
+    this.#evict();
   }
 
   /** SCRIPT LOAD: caches the script until the next flush. Throws if there is no room. */

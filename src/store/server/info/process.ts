@@ -228,7 +228,7 @@ function scriptFields({ group }: Server): InfoField[] {
     ['used_memory_legacy_scripts', scripting?.cache.legacy.bytes ?? 0],
     ['loaded_scripts_limit_perc', Math.floor(100 * (scripting?.cache.loadedShare ?? 0))],
     ['number_of_functions', functions?.functionCount ?? 0],
-    ['number_of_libraries', functions?.libraries.length ?? 0],
+    ['number_of_libraries', functions?.libraryCount ?? 0],
   ];
 }
 
