@@ -30,6 +30,8 @@ export class PubSub implements SubscriptionCounts, SubscriberView {
     patterns: new Subscriptions(new GlobIndex<Set<Client>>()),
     shardChannels: new Subscriptions(new Map<string, Set<Client>>()),
   } as const;
+  /** The patterns of all members. PUBSUB NUMPAT counts them without visiting each. */
+  readonly #allPatterns: Set<string>;
   readonly #remote: RemoteSubscribers;
   readonly #sync: SubscriberSync;
 
@@ -42,9 +44,10 @@ export class PubSub implements SubscriptionCounts, SubscriberView {
     const { machine, services } = server.group;
     const { subscribers } = services;
     this.#remote = subscribers;
+    this.#allPatterns = new Set(subscribers.names('patterns'));
     subscribers.own = (kind) => this.#byKind[kind].byName.entries();
     this.#sync = new SubscriberSync(server, this);
-    subscribers.onChange = (kind, name) => this.#sync.noteChange(kind, name);
+    subscribers.onChange = (kind, name) => this.#noteChange(kind, name);
     machine.setLiveSubscribers(this);
     server.subscriptions = this;
     server.onClientClosed((client) => {
@@ -120,7 +123,15 @@ export class PubSub implements SubscriptionCounts, SubscriberView {
     const subscriptions = this.#byKind[kind];
     client.subscriptions[kind] = subscriptions.countOf(client);
     this.#remote.changed(kind, name, subscriptions.byName.get(name)?.size ?? 0);
+    this.#noteChange(kind, name);
+  }
+
+  /** Call after the count of any member has changed. */
+  #noteChange(kind: SubscriptionKind, name: string): void {
     this.#sync.noteChange(kind, name);
+    if (kind !== 'patterns') return;
+    if (this.countOf(kind, name) > 0) this.#allPatterns.add(name);
+    else this.#allPatterns.delete(name);
   }
 
   #closeAll(server: Server): void {
@@ -183,6 +194,7 @@ export class PubSub implements SubscriptionCounts, SubscriberView {
   // Totals across all members, for PUBSUB.
 
   namesOf(kind: SubscriptionKind): ReadonlySet<string> {
+    if (kind === 'patterns') return this.#allPatterns;
     const names = new Set(this.#remote.names(kind));
     for (const [name] of this.#byKind[kind].byName.entries()) names.add(name);
     return names;

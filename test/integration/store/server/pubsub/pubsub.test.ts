@@ -1,8 +1,10 @@
 // Pub/sub on one server: who gets which messages, when subscriptions begin and end, and what a
 // client that does not read costs the others. test/compat/pubsub.test.ts compares with Redis.
 
-import { afterEach, beforeEach, expect, test } from 'vitest';
+import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { CLUSTER_DOWN } from '../../../../../src/store/replica/errors.js';
+import { PubSub } from '../../../../../src/store/server/pubsub/pubsub.js';
+import { iteratedEntries } from '../../../../harness/iterated-entries.js';
 import { RawClient, resp } from '../../../../harness/raw-client.js';
 import { setConfig } from '../../../../harness/settings.js';
 import { until } from '../../../../harness/waiting.js';
@@ -193,4 +195,34 @@ test('a key miss is reported on the node that the client asked, even for writes'
   writer.lines('MULTI', 'GET d', 'SET d v', 'EXEC');
   await writer.answer(/\+OK\r\n$/);
   await one.expect(missed('a') + missed('b') + missed('c') + missed('d'));
+});
+
+test('the patterns of all members are counted once each, without visiting them', async () => {
+  const { subscribers } = node.group;
+  const remote = (name: string, count: number): void =>
+    subscribers.onPeer('node-2', { fresh: false, counts: [{ kind: 'patterns', name, count }] });
+  const patterns = (): number => PubSub.of(node.server).namesOf('patterns').size;
+  for (const name of ['a*', 'b*', 'c*']) remote(name, 1);
+  const one = client().lines('PSUBSCRIBE a* d*');
+  await until(() => patterns() === 4);
+  expect(iteratedEntries(patterns)).toBe(0);
+  remote('a*', 0);
+  remote('b*', 0);
+  expect(patterns()).toBe(3);
+  subscribers.onLinkDown('node-2');
+  expect(patterns()).toBe(2);
+  one.destroy();
+  await until(() => patterns() === 0);
+});
+
+test("a change of a user checks only that user's subscriptions", async () => {
+  const { users } = node.group.machine;
+  users.set('default', ['-flushall'], 1);
+  await subscriber('a');
+  const checks = vi.spyOn(PubSub.of(node.server), 'every');
+  users.set('other', ['on'], 1);
+  await client().lines('PING').expect('+PONG\r\n');
+  expect(checks).not.toHaveBeenCalled();
+  users.set('default', ['resetchannels'], 1);
+  await until(() => PubSub.of(node.server).channels === 0);
 });
