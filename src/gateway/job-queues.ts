@@ -2,16 +2,8 @@
 // script call per queue, across callers. The script therefore runs as the node, and this class
 // first checks that each caller may read or write the queue's keys.
 
-import { QueueKeys } from '../client/jobs/keys.js';
 import { JobQueue } from '../client/jobs/queue.js';
-import {
-  displayName,
-  isQueueName,
-  queueName,
-  type StatsOrProblem,
-  statsOrProblem,
-} from '../client/jobs/queue-names.js';
-import { QueueView } from '../client/jobs/queue-view.js';
+import { displayName, isQueueName, type StatsOrProblem } from '../client/jobs/queue-names.js';
 import { type JobStore, RedisJobStore } from '../client/jobs/store.js';
 import type { Logger } from '../observe/logger.js';
 import { HttpError } from '../platform/http.js';
@@ -22,7 +14,9 @@ import { CachedValue } from './cached-value.js';
 import { untilReadable } from './group-calls.js';
 import { HttpWorkers } from './http-workers.js';
 import { InternalClient } from './internal-client.js';
+import { type CountedQueue, JobCensus } from './job-census.js';
 import { LocalReads } from './local-reads.js';
+import type { QueueSource } from './queue-watch.js';
 import { ScheduledJobs } from './scheduled-jobs.js';
 
 const KEY_PREFIX = 'helios:jobs:';
@@ -60,7 +54,9 @@ export class JobQueues {
   /** Reads have their own connection, so they do not wait behind writes that lack a quorum. */
   readonly #readStore: RedisJobStore;
   readonly #openQueues = { read: new Map<string, JobQueue>(), write: new Map<string, JobQueue>() };
-  readonly #statsCache: CachedValue<AllStats>;
+  readonly #census: JobCensus;
+  /** The time of the census's last refresh. */
+  readonly #censusTime: CachedValue<number>;
   readonly #localReads: LocalReads;
   readonly workers = new HttpWorkers();
   readonly #scheduledJobs: ScheduledJobs;
@@ -71,20 +67,20 @@ export class JobQueues {
     this.#store = new RedisJobStore(this.#client, server.clock);
     this.#readStore = new RedisJobStore(new InternalClient(server), server.clock);
     this.#localReads = new LocalReads(server);
-    this.#statsCache = new CachedValue(server.clock, () => this.#allStats(), {
+    const { clock } = server;
+    const { slots, keyspace } = server.group.machine;
+    const source: QueueSource = {
+      prefix: KEY_PREFIX,
+      reads: () => this.#reader,
+      keyspace: () => (slots.map === null ? keyspace : null),
+    };
+    this.#census = new JobCensus(source, clock);
+    this.#censusTime = new CachedValue(clock, () => this.#refreshCensus(), {
       dutyCycle: STATS_DUTY_CYCLE,
       maxTtlMs: STATS_TTL_MS_MAX,
     });
     const open = (name: string): JobQueue => this.#openQueue(name, this.#store);
-    const { clock } = server;
-    this.#scheduledJobs = new ScheduledJobs({
-      reads: () => this.#reader,
-      prefix: KEY_PREFIX,
-      open,
-      clock,
-      logger,
-    });
-    const { slots, keyspace } = server.group.machine;
+    this.#scheduledJobs = new ScheduledJobs({ source, open, clock, logger });
     slots.onChange(() => {
       // A removed shard must stay empty, so that it can be added again.
       if (!slots.isJoined && keyspace.size === 0) clock.endOfTurn(() => this.workers.close());
@@ -121,29 +117,28 @@ export class JobQueues {
     return this.#mayAccess(caller, '', 'read');
   }
 
-  /** Statistics of the queues that the caller may read. More queues mean a longer cache TTL. */
+  /** Statistics of the queues that the caller may read, by name. They may be a second old. */
   async stats(caller: ApiCaller): Promise<AllStats> {
-    // The cache must not hide that this node has exceeded its staleness limit.
-    if (this.#server.settings.values.readLevel === 'local') await untilReadable(this.#server);
-    const { time, queues } = await this.#statsCache.get();
-    const allowed = queues.filter(([name]) => this.#mayAccess(caller, name, 'read'));
-    return { time, queues: allowed.map(([name, stats]) => [displayName(name), stats]) };
+    const time = await this.#recentCensus();
+    const allowed = this.#readable(caller, this.#census.byName);
+    return { time, queues: allowed.map(({ shown, stats }) => [shown, stats]) };
   }
 
   /** The queues whose names contain `find`, ranked by their dead and waiting jobs. */
   async ranked(caller: ApiCaller, limit: number, find: string): Promise<RankedQueues> {
-    const { queues: all } = await this.stats(caller);
-    const failed = all.filter(([, { dead }]) => dead > 0);
+    await this.#recentCensus();
+    const all = this.#readable(caller, this.#census.byUrgency);
+    const failed = all.filter(({ stats }) => stats.dead > 0);
     const wanted = find.toLowerCase();
-    const found = all.filter(([name]) => name.toLowerCase().includes(wanted));
-    const first = found.toSorted(byUrgency).slice(0, limit);
+    const found =
+      wanted === '' ? all : all.filter(({ shown }) => shown.toLowerCase().includes(wanted));
     // The ranking uses cached statistics, but the returned counts are fresh.
-    const queues = await Promise.all(first.map(([name]) => this.#statsOf(name)));
+    const queues = await Promise.all(found.slice(0, limit).map((queue) => this.#statsOf(queue)));
     const time = this.#server.group.now();
     const oldest = queues.map(([name, { ready, problem }]) =>
-      ready === 0 || problem !== undefined ? null : this.#queueView(name).oldest(),
+      ready === 0 || problem !== undefined ? null : this.#census.viewOf(name).oldest(),
     );
-    const jobs = failed.reduce((sum, [, { dead }]) => sum + dead, 0);
+    const jobs = failed.reduce((sum, { stats }) => sum + stats.dead, 0);
     return {
       time,
       queues,
@@ -160,7 +155,7 @@ export class JobQueues {
     shown: string,
     onlyEmpty: boolean,
   ): Promise<'deleted' | 'missing' | 'in use'> {
-    const name = (await this.#queueNames()).find((each) => displayName(each) === shown);
+    const name = await this.#listedName(shown);
     if (name === undefined) return 'missing';
     if (isQueueName(name)) {
       const isGone = await this.of(caller, name, 'write').delete({ onlyEmpty });
@@ -174,6 +169,7 @@ export class JobQueues {
   close(): void {
     this.workers.close();
     this.#scheduledJobs.close();
+    this.#census.close();
     for (const ready of Object.values(this.#openQueues)) {
       for (const queue of ready.values()) queue.close();
     }
@@ -187,22 +183,36 @@ export class JobQueues {
     return [...names].sort();
   }
 
-  async #allStats(): Promise<AllStats> {
+  /** The name in the list of queues that is displayed as `shown`. */
+  async #listedName(shown: string): Promise<string | undefined> {
+    if (!isQueueName(shown)) {
+      return (await this.#queueNames()).find((each) => displayName(each) === shown);
+    }
+    const isListed = await this.#readStore.command('sismember', `${KEY_PREFIX}queues`, shown);
+    return Number(isListed) === 1 ? shown : undefined;
+  }
+
+  /** Resolves with the time of the census. A slow refresh is repeated less often. */
+  async #recentCensus(): Promise<number> {
+    // The cache must not hide that this node has exceeded its staleness limit.
+    if (this.#server.settings.values.readLevel === 'local') await untilReadable(this.#server);
+    return this.#censusTime.get();
+  }
+
+  async #refreshCensus(): Promise<number> {
     const { group } = this.#server;
     await untilReadable(this.#server);
-    const names = await this.#queueNames();
-    const queues: NamedStats[] = [];
-    for (const name of names) queues.push(await this.#statsOf(name));
-    return { time: group.now(), queues };
+    await this.#census.refresh(group.now());
+    return group.now();
   }
 
-  async #statsOf(name: string): Promise<NamedStats> {
-    return [name, await statsOrProblem(async () => this.#queueView(name).stats())];
+  #readable(caller: ApiCaller, queues: readonly CountedQueue[]): readonly CountedQueue[] {
+    if (caller.user.permissions === null) return queues;
+    return queues.filter(({ name }) => this.#mayAccess(caller, name, 'read'));
   }
 
-  /** Throws E_JOB for an invalid name. */
-  #queueView(name: string): QueueView {
-    return new QueueView(this.#reader, new QueueKeys(KEY_PREFIX, queueName(name)));
+  async #statsOf({ name, shown }: CountedQueue): Promise<NamedStats> {
+    return [shown, await this.#census.statsOf(name)];
   }
 
   #cachedQueue(name: string, use: keyof typeof ACL_PROBES): JobQueue {
@@ -232,17 +242,4 @@ export class JobQueues {
     const key = `${KEY_PREFIX}{${name}}:state`;
     return (user.permissions?.denial(row, [command, key, ...args]) ?? null) === null;
   }
-}
-
-function byUrgency([a, one]: NamedStats, [b, other]: NamedStats): number {
-  return (
-    other.dead - one.dead ||
-    digitCount(other.ready) - digitCount(one.ready) ||
-    (a < b ? -1 : Number(a > b))
-  );
-}
-
-/** Ranking by order of magnitude keeps dashboard rows from moving under the pointer. */
-function digitCount(jobs: number): number {
-  return String(jobs).length;
 }

@@ -6,10 +6,10 @@ import type { JobQueue } from '../client/jobs/queue.js';
 import { isQueueName } from '../client/jobs/queue-names.js';
 import { JobSchedule, repeatedJob } from '../client/jobs/schedule.js';
 import { parsePlan, planTextsIn } from '../client/jobs/slots.js';
-import type { JobStore } from '../client/jobs/store.js';
 import type { Logger } from '../observe/logger.js';
 import type { Clock, Timer } from '../platform/clock.js';
 import { pause } from '../platform/deadline.js';
+import { type QueueSource, QueueWatch } from './queue-watch.js';
 
 /** How often to poll for changed schedules. */
 const POLL_MS = 1000;
@@ -17,8 +17,7 @@ const POLL_MS = 1000;
 export const SCHEDULES_PER_TURN = 50;
 
 export interface ScheduledJobsOptions {
-  readonly reads: () => Pick<JobStore, 'command'>;
-  readonly prefix: string;
+  readonly source: QueueSource;
   readonly open: (queue: string) => JobQueue;
   readonly clock: Clock;
   readonly logger: Logger;
@@ -34,43 +33,44 @@ export class ScheduledJobs {
   readonly #options: ScheduledJobsOptions;
   /** Closing a queue stops its schedules. */
   readonly #queuesByName = new Map<string, ScheduledQueue>();
+  readonly #watch: QueueWatch;
   readonly #timer: Timer;
+  #scheduleCount = 0;
   #isPolling = false;
   #isClosed = false;
   #startCount = 0;
 
   constructor(options: ScheduledJobsOptions) {
     this.#options = options;
+    this.#watch = new QueueWatch(options.source, 'schedules', '}:settings');
     this.#timer = options.clock.every(POLL_MS, () => void this.#poll());
   }
 
   close(): void {
     this.#isClosed = true;
     this.#timer.cancel();
-    this.#closeQueuesExcept(new Set());
+    this.#watch.reset();
+    for (const name of this.#queuesByName.keys()) this.#closeQueue(name);
   }
 
   async #poll(): Promise<void> {
     if (this.#isPolling) return;
     this.#isPolling = true;
     // A failed read or corrupt data must not stop the running schedules.
-    await this.#reconcile().catch(() => {});
+    await this.#reconcile().catch(() => this.#watch.reset());
     this.#isPolling = false;
   }
 
   async #reconcile(): Promise<void> {
-    const { prefix } = this.#options;
-    const reads = this.#options.reads();
-    const wanted = new Set<string>();
-    for (const name of (await reads.command('smembers', `${prefix}schedules`)) as string[]) {
+    const { prefix, reads } = this.#options.source;
+    const { changed, removed } = await this.#watch.poll(this.#scheduleCount);
+    for (const name of removed) this.#closeQueue(name);
+    for (const name of changed) {
       if (!isQueueName(name)) continue;
-      const settings = await reads.command('hgetall', `${prefix}{${name}}:settings`);
-      const texts = planTextsIn(settings);
-      if (texts.size === 0 || this.#isClosed) continue;
-      wanted.add(name);
-      await this.#syncSchedules(name, texts);
+      const texts = planTextsIn(await reads().command('hgetall', `${prefix}{${name}}:settings`));
+      if (texts.size === 0 || this.#isClosed) this.#closeQueue(name);
+      else await this.#syncSchedules(name, texts);
     }
-    this.#closeQueuesExcept(wanted);
   }
 
   async #syncSchedules(name: string, texts: ReadonlyMap<string, string>): Promise<void> {
@@ -78,6 +78,7 @@ export class ScheduledJobs {
       this.#queuesByName.set(name, { queue: this.#options.open(name), schedules: new Map() });
     }
     const { queue, schedules } = this.#queuesByName.get(name)!;
+    this.#scheduleCount += texts.size - schedules.size;
     for (const [id, { text, schedule }] of schedules) {
       if (texts.get(id) === text) continue;
       schedule?.stop();
@@ -108,11 +109,11 @@ export class ScheduledJobs {
     }
   }
 
-  #closeQueuesExcept(wanted: ReadonlySet<string>): void {
-    for (const [key, { queue }] of this.#queuesByName) {
-      if (wanted.has(key)) continue;
-      queue.close();
-      this.#queuesByName.delete(key);
-    }
+  #closeQueue(name: string): void {
+    const scheduled = this.#queuesByName.get(name);
+    if (scheduled === undefined) return;
+    scheduled.queue.close();
+    this.#scheduleCount -= scheduled.schedules.size;
+    this.#queuesByName.delete(name);
   }
 }

@@ -20,8 +20,7 @@ beforeEach(() => {
   const store = new MemoryJobStore(clock);
   queue = new JobQueue(store, 'q');
   const scheduled = new ScheduledJobs({
-    reads: () => store,
-    prefix: 'helios:jobs:',
+    source: { prefix: 'helios:jobs:', reads: () => store, keyspace: () => null },
     open: (name) => new JobQueue(store, name),
     clock,
     logger: silentLogger,
