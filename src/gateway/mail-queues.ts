@@ -3,6 +3,7 @@
 
 import { callPathOf } from '../client/calls/call-path.js';
 import { evaluate, type JobStore } from '../client/jobs/store.js';
+import type { SummarySide } from '../mail/queue/domain-ages.js';
 import type {
   DestinationOverview,
   DestinationPage,
@@ -112,10 +113,11 @@ export class MailQueues {
     return { ...(await this.#cachedList(call, filter, limit, {}).get()), total, counts };
   }
 
-  async summary(call: ScanCall, filter: MailFilter, by: 'from' | 'to'): Promise<DomainPage> {
-    const scan = new QueueScan(call.input.scan, call.input.cursor);
-    const domains = await (await this.read(call)).summary(filter, by, scan);
-    return { domains, ...scan.continuation };
+  async summary(call: ScanCall, filter: MailFilter, by: SummarySide): Promise<DomainPage> {
+    const { scan: size, cursor } = call.input;
+    const scan = (size ?? cursor) === undefined ? undefined : new QueueScan(size, cursor);
+    const counted = await (await this.read(call)).summary(filter, by, scan);
+    return { ...counted, ...scan?.continuation };
   }
 
   async destinations(call: MailCall, limit: number): Promise<DestinationPage> {

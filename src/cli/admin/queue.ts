@@ -5,9 +5,9 @@ import { bytesText, countText, formatDuration, pluralize } from '../../base/quan
 import { nullIfDenied } from '../../client/jobs/store.js';
 import { parseQueueAddressFilter } from '../../mail/history/message-filter.js';
 import { describeReach } from '../../mail/history/reader.js';
+import { AGES_MINUTES } from '../../mail/queue/domain-ages.js';
 import type { MailDetails, MailEntry, MailList } from '../../mail/queue/mail-entry.js';
 import {
-  AGES_MINUTES,
   bulkFilterOf,
   changeText,
   filterOf,
@@ -223,7 +223,8 @@ function totalLine({ total, messages }: MailList): string {
 
 async function showSummary({ session, given }: CliCall): Promise<Answer> {
   const control = await openQueue(session, given);
-  const domains = await control.summary(filterOf(given), given.senders === true ? 'from' : 'to');
+  const by = given.senders === true ? 'from' : 'to';
+  const { domains, countedAt } = await control.summary(filterOf(given), by);
   const restricted = await control.destinations();
   const below = restricted.length === 0 ? [] : ['', ...restrictionLines(restricted, Date.now())];
   if (domains.length === 0) return { lines: ['No messages.', ...below], data: [] };
@@ -234,7 +235,9 @@ async function showSummary({ session, given }: CliCall): Promise<Answer> {
     String(all),
     ...ages.map(String),
   ]);
-  return { lines: [...table(heading, rows), ...below], data: domains };
+  const ageMs = Math.max(0, Date.now() - (countedAt ?? 0));
+  const age = countedAt === undefined ? [] : [`Counted ${formatDuration(ageMs)} ago.`];
+  return { lines: [...table(heading, rows), ...age, ...below], data: domains };
 }
 
 async function listDestinations({ session, given }: CliCall): Promise<Answer> {

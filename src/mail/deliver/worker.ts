@@ -14,7 +14,7 @@ import { settledWithin } from '../../platform/deadline.js';
 import type { Hashing } from '../../platform/hashing.js';
 import type { MailEventData } from '../history/history-types.js';
 import type { MailPlatform } from '../platform.js';
-import { QueueCensus } from '../queue/census.js';
+import { CensusTaker } from '../queue/census.js';
 import { type DeliveringNode, deliveringNodes } from '../queue/destination-status.js';
 import { SAVE_FIGURES_EVERY_MS } from '../queue/figure-recorder.js';
 import type { LegacyMigration } from '../queue/legacy-migration.js';
@@ -147,8 +147,12 @@ export class DeliveryWorker {
 
   start(): void {
     const { queue, clock, log, concurrency, leaseMs, takeover, nodeId: name } = this.#options;
-    // A node that delivers nothing still counts the mail that it accepts.
-    this.#saveTimer = clock.every(SAVE_FIGURES_EVERY_MS, () => void this.#saveFigures());
+    const census = new CensusTaker(this.#options.calls.advisory, this.#options.namespace);
+    // A node that delivers nothing still counts the mail that it accepts, and the queue.
+    this.#saveTimer = clock.every(SAVE_FIGURES_EVERY_MS, () => {
+      void this.#saveFigures();
+      void census.refresh();
+    });
     if (concurrency === 0) return;
     takeover.start();
     queue.lastDeliveries.noteStart(clock.now());
@@ -158,9 +162,7 @@ export class DeliveryWorker {
       else log.warn(INTERRUPTED_TEXT, { id: job.id, reason });
     };
     const slots = this.#slotStore(this.#options.calls.advisory);
-    const census = new QueueCensus(this.#options.calls.advisory, this.#options.namespace);
     this.#timers = [
-      clock.every(SAVE_FIGURES_EVERY_MS, () => void census.refresh()),
       clock.every(PURGE_EVERY_MS, () => void this.#purge()),
       clock.every(
         HANDOVER_MS,

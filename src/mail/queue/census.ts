@@ -1,16 +1,29 @@
 // Exact counts of the waiting mail. A reader counts a short queue itself. The mail nodes take turns
 // to count a long one, and save the result beside the queue:
 //
-//   <q>census:backlog       string, the MailBacklog and its time as JSON
+//   <q>census:backlog       string, the MailBacklog and its time as JSON. While the queue does not
+//                           change, only this part is rewritten, and it confirms the others.
 //   <q>census:destinations  string, the DestinationCounts and their time as JSON
+//   <q>census:from, :to     string, the SavedAges of senders or recipients and their time as JSON
+//   <q>census:epoch         string, the time of the first turn since an operator has deleted mail
 //   <q>census:turn          string, exists until the next count is due
 
-import { type JobStore, storeTime } from '../../client/jobs/store.js';
+import { QueueView } from '../../client/jobs/queue-view.js';
+import { nullIfDenied, type StoreCommands, storeTime } from '../../client/jobs/store.js';
 import { QueueLayout } from '../queue-layout.js';
 import { NO_FIGURES, readFigures } from './destination-figures.js';
 import { destinationOfGroup } from './destination-names.js';
+import {
+  ADVANCE_MINUTES_MAX,
+  type SavedAges,
+  SUMMARY_SIDES,
+  type SummarySide,
+  summarize,
+} from './domain-ages.js';
 import { LastDeliveries } from './last-deliveries.js';
+import type { DomainSummary } from './mail-entry.js';
 import { queueVersion } from './queue-version.js';
+import { QueuedDomains } from './queued-domains.js';
 import { addTo, emptyTally, type MessageTally, messagePages } from './queued-messages.js';
 import { OLD_MS, StalledMail } from './stalled-mail.js';
 
@@ -43,17 +56,27 @@ interface Census {
   readonly destinations: readonly DestinationCounts[];
 }
 
-interface SavedPart {
-  readonly at: number;
-  /** The time of the count, and the queue's version then. 0.12.0 saves neither. */
-  readonly countedAt: number;
-  readonly version: string;
-  readonly value: unknown;
+export interface CountedDomains {
+  readonly domains: DomainSummary[];
+  /** The time at which the figures were exact. Absent if they were counted for this call. */
+  readonly countedAt?: number;
 }
 
-const PARTS = ['backlog', 'destinations'] as const;
+type SavedValues = Census & Readonly<Record<SummarySide, SavedAges>>;
+
+interface SavedPart<Value> {
+  /** When the part was written. */
+  readonly at: number;
+  /** The time of the count, the queue's version then, and the epoch. 0.12.0 saves none of them. */
+  readonly countedAt: number;
+  readonly version: string;
+  readonly epoch: string;
+  readonly value: Value;
+}
+
+const LARGE_PARTS = ['destinations', ...SUMMARY_SIDES] as const;
 /** An unchanged queue is counted again after this time, because its mail grows old. */
-const UNCHANGED_MS = 900_000;
+const UNCHANGED_MS = ADVANCE_MINUTES_MAX * 60_000;
 const SHORT_QUEUE = 2_500;
 const INTERVAL_MS_MIN = 10_000;
 /** A longer queue is counted less often, so that the store's load stays the same. */
@@ -64,12 +87,11 @@ const VALID_INTERVALS = 3;
 const SAVED_LENGTH_MAX = 2_000_000;
 
 export class QueueCensus {
-  readonly #store: Pick<JobStore, 'command'>;
+  readonly #store: StoreCommands;
   readonly #namespace: string;
   readonly #layout: QueueLayout;
-  #isRefreshing = false;
 
-  constructor(store: Pick<JobStore, 'command'>, namespace: string) {
+  constructor(store: StoreCommands, namespace: string) {
     this.#store = store;
     this.#namespace = namespace;
     this.#layout = new QueueLayout(namespace);
@@ -77,35 +99,70 @@ export class QueueCensus {
 
   /** Counts the queue unless a mail node has lately saved that part. */
   async read<Part extends keyof Census>(part: Part): Promise<Census[Part]> {
-    const [now, intervalMs] = await Promise.all([storeTime(this.#store), this.#intervalMs()]);
-    if (intervalMs !== null) {
-      const text = await this.#store.command('get', this.#layout.key(`census:${part}`));
-      const saved = JSON.parse(String(text)) as { at: number; value: Census[Part] } | null;
-      if (saved && Math.abs(now - saved.at) < VALID_INTERVALS * intervalMs) return saved.value;
-    }
-    return (await this.#count(now))[part];
+    const saved = await this.#readRecent(part);
+    if (saved !== null) return saved.value;
+    return (await countQueue(this.#store, this.#namespace, await storeTime(this.#store)))[part];
+  }
+
+  /** Null unless a mail node has lately counted the domains, and nobody has deleted mail since. */
+  async readDomains(side: SummarySide): Promise<CountedDomains | null> {
+    const saved = await this.#readRecent(side);
+    if (saved === null) return null;
+    if (saved.epoch !== (await this.#store.command('get', this.#layout.key('census:epoch'))))
+      return null;
+    const minutes = Math.max(0, Math.floor((saved.at - saved.countedAt) / 60_000));
+    const countedAt = saved.countedAt + minutes * 60_000;
+    return { domains: summarize(saved.value, minutes), countedAt };
+  }
+
+  /** Call after deleting mail, so that the operator's next summary shows the result. */
+  async noteDeletion(): Promise<void> {
+    await this.#store.command('del', this.#layout.key('census:epoch')).catch(nullIfDenied);
+  }
+
+  /** In the result, `at` is when a node has last confirmed the part. */
+  async #readRecent<Part extends keyof SavedValues>(
+    part: Part,
+  ): Promise<SavedPart<SavedValues[Part]> | null> {
+    const store = this.#store;
+    const layout = this.#layout;
+    const [now, intervalMs] = await Promise.all([storeTime(store), intervalOf(store, layout)]);
+    if (intervalMs === null) return null;
+    const saved = await readPart(store, layout, part);
+    if (saved === null) return null;
+    const backlog = part === 'backlog' ? null : await readPart(store, layout, 'backlog');
+    const at = backlog?.countedAt === saved.at ? backlog.at : saved.at;
+    return Math.abs(now - at) < VALID_INTERVALS * intervalMs ? { ...saved, at } : null;
+  }
+}
+
+/** A mail node's part in the census. */
+export class CensusTaker {
+  readonly #store: StoreCommands;
+  readonly #namespace: string;
+  readonly #layout: QueueLayout;
+  #domainCache: QueuedDomains['cache'] | undefined;
+  #isRefreshing = false;
+
+  constructor(store: StoreCommands, namespace: string) {
+    this.#store = store;
+    this.#namespace = namespace;
+    this.#layout = new QueueLayout(namespace);
   }
 
   /** Counts a long queue and saves the result, if that is due. Never rejects. */
   async refresh(): Promise<void> {
     if (this.#isRefreshing) return;
     this.#isRefreshing = true;
-    const store = this.#store;
     try {
-      const intervalMs = await this.#intervalMs();
-      if (intervalMs === null) return;
-      const turn = this.#layout.key('census:turn');
-      if ((await store.command('set', turn, 1, 'NX', 'PX', intervalMs)) === null) return;
-      const [at, version] = await Promise.all([
-        storeTime(store),
-        queueVersion(store, this.#namespace),
-      ]);
-      for (const [part, saved] of await this.#partsAt(at, version)) {
-        const text = JSON.stringify(saved);
-        if (text.length > SAVED_LENGTH_MAX) continue;
-        const key = this.#layout.key(`census:${part}`);
-        await store.command('set', key, text, 'PX', VALID_INTERVALS * intervalMs);
+      const intervalMs = await intervalOf(this.#store, this.#layout);
+      if (intervalMs === null) {
+        this.#domainCache = undefined;
+        return;
       }
+      const turn = this.#layout.key('census:turn');
+      if ((await this.#store.command('set', turn, 1, 'NX', 'PX', intervalMs)) === null) return;
+      await this.#takeTurn(VALID_INTERVALS * intervalMs);
     } catch {
       // The store is unavailable or full. Readers count the queue themselves.
     } finally {
@@ -113,71 +170,113 @@ export class QueueCensus {
     }
   }
 
-  /** Carries the saved parts forward if the queue has not changed since a recent count. */
-  async #partsAt(at: number, version: string): Promise<(readonly [string, SavedPart])[]> {
-    const keys = PARTS.map((part) => this.#layout.key(`census:${part}`));
-    const texts = (await this.#store.command('mget', ...keys)) as (string | null)[];
-    const carried = texts.flatMap((text, index) => {
-      const saved = JSON.parse(String(text)) as SavedPart | null;
-      if (saved?.version !== version || Math.abs(at - saved.countedAt) >= UNCHANGED_MS) return [];
-      const aged = (key: string, value: number) =>
-        key === 'ageMs' ? value + at - saved.at : value;
-      return [[PARTS[index]!, { ...JSON.parse(text!, aged), at }] as const];
-    });
-    if (carried.length === PARTS.length) return carried;
-    const census = await this.#count(at);
-    return PARTS.map((part) => [part, { at, countedAt: at, version, value: census[part] }]);
+  async #takeTurn(ttlMs: number): Promise<void> {
+    const store = this.#store;
+    const [at, version, last] = await Promise.all([
+      storeTime(store),
+      queueVersion(store, this.#namespace),
+      readPart(store, this.#layout, 'backlog'),
+    ]);
+    const epoch = await this.#renewEpoch(at, ttlMs);
+    const isUnchanged = last?.version === version && last.epoch === epoch;
+    if (isUnchanged && Math.abs(at - last.countedAt) < UNCHANGED_MS)
+      return this.#confirm(last, at, ttlMs);
+    const view = new QueueView(store, this.#layout.messages);
+    const domains = new QueuedDomains(view, at, this.#domainCache);
+    const { backlog, destinations } = await countQueue(store, this.#namespace, at, domains);
+    this.#domainCache = domains.cache;
+    const stamp = { at, countedAt: at, version, epoch };
+    await this.#save('destinations', { ...stamp, value: destinations }, ttlMs);
+    for (const side of SUMMARY_SIDES)
+      await this.#save(side, { ...stamp, value: domains.saved(side) }, ttlMs);
+    await this.#save('backlog', { ...stamp, value: backlog }, ttlMs);
   }
 
-  /** Null for a short queue. */
-  async #intervalMs(): Promise<number | null> {
-    const size = Number(await this.#store.command('hlen', this.#layout.messages.named('state')));
-    if (size <= SHORT_QUEUE) return null;
-    return Math.max(INTERVAL_MS_MIN, Math.ceil(size * INTERVAL_MS_PER_MESSAGE));
+  async #renewEpoch(at: number, ttlMs: number): Promise<string> {
+    const key = this.#layout.key('census:epoch');
+    const isNew = (await this.#store.command('set', key, at, 'NX', 'PX', ttlMs)) !== null;
+    if (!isNew) await this.#store.command('pexpire', key, ttlMs);
+    return String(await this.#store.command('get', key));
   }
 
-  async #count(now: number): Promise<Census> {
-    const lastDeliveries = await new LastDeliveries(this.#store, this.#namespace).read();
-    const idleMs = lastDeliveries.size === 0 ? 0 : now - Math.max(...lastDeliveries.values());
-    const waiting = emptyTally();
-    const old = emptyTally();
-    const failed = emptyTally();
-    const stalledMail = new StalledMail(now, lastDeliveries);
-    const destinations = new Map<string, DestinationCounts>();
-    for await (const page of messagePages(this.#store, this.#layout.messages, now)) {
-      const names = page.map(({ group }) => destinationOfGroup(group));
-      const figuresByName = await readFigures(this.#store, this.#namespace, [...new Set(names)]);
-      for (const [at, message] of page.entries()) {
-        if (message.hasFailed) {
-          if (message.ageMs < idleMs) addTo(failed, message);
-          continue;
-        }
-        const name = names[at]!;
-        const figures = figuresByName.get(name) ?? NO_FIGURES;
-        addTo(waiting, message);
-        if (message.ageMs >= OLD_MS) addTo(old, message);
-        stalledMail.add(message, name, figures);
-        const counts = destinations.getOrInsertComputed(name, () => noCounts(name));
-        counts.waiting += 1;
-        counts.oldestAt = Math.min(counts.oldestAt, Math.round(now - message.ageMs));
-        if (message.reason === '') continue;
-        counts.refused += 1;
-        if (figures.refusal === undefined) counts.reason ??= message.reason;
+  /** Carries the last count forward to `at`. */
+  async #confirm(last: SavedPart<MailBacklog>, at: number, ttlMs: number): Promise<void> {
+    for (const part of LARGE_PARTS)
+      await this.#store.command('pexpire', this.#layout.key(`census:${part}`), ttlMs);
+    const aged = (key: string, value: number) => (key === 'ageMs' ? value + at - last.at : value);
+    await this.#save('backlog', { ...JSON.parse(JSON.stringify(last), aged), at }, ttlMs);
+  }
+
+  async #save(part: keyof SavedValues, saved: SavedPart<unknown>, ttlMs: number): Promise<void> {
+    const text = JSON.stringify(saved);
+    if (text.length > SAVED_LENGTH_MAX) return;
+    await this.#store.command('set', this.#layout.key(`census:${part}`), text, 'PX', ttlMs);
+  }
+}
+
+async function readPart<Part extends keyof SavedValues>(
+  store: StoreCommands,
+  layout: QueueLayout,
+  part: Part,
+): Promise<SavedPart<SavedValues[Part]> | null> {
+  return JSON.parse(String(await store.command('get', layout.key(`census:${part}`))));
+}
+
+/** The time between two counts. Null for a short queue. */
+async function intervalOf(store: StoreCommands, layout: QueueLayout): Promise<number | null> {
+  const size = Number(await store.command('hlen', layout.messages.named('state')));
+  if (size <= SHORT_QUEUE) return null;
+  return Math.max(INTERVAL_MS_MIN, Math.ceil(size * INTERVAL_MS_PER_MESSAGE));
+}
+
+async function countQueue(
+  store: StoreCommands,
+  namespace: string,
+  now: number,
+  domains?: QueuedDomains,
+): Promise<Census> {
+  const lastDeliveries = await new LastDeliveries(store, namespace).read();
+  const idleMs = lastDeliveries.size === 0 ? 0 : now - Math.max(...lastDeliveries.values());
+  const waiting = emptyTally();
+  const old = emptyTally();
+  const failed = emptyTally();
+  const stalledMail = new StalledMail(now, lastDeliveries);
+  const destinations = new Map<string, DestinationCounts>();
+  const keys = new QueueLayout(namespace).messages;
+  for await (const { messages, pendingIds } of messagePages(store, keys, now)) {
+    await domains?.add(pendingIds);
+    const names = messages.map(({ group }) => destinationOfGroup(group));
+    const figuresByName = await readFigures(store, namespace, [...new Set(names)]);
+    for (const [at, message] of messages.entries()) {
+      if (message.hasFailed) {
+        if (message.ageMs < idleMs) addTo(failed, message);
+        continue;
       }
+      const name = names[at]!;
+      const figures = figuresByName.get(name) ?? NO_FIGURES;
+      addTo(waiting, message);
+      if (message.ageMs >= OLD_MS) addTo(old, message);
+      stalledMail.add(message, name, figures);
+      const counts = destinations.getOrInsertComputed(name, () => noCounts(name));
+      counts.waiting += 1;
+      counts.oldestAt = Math.min(counts.oldestAt, Math.round(now - message.ageMs));
+      if (message.reason === '') continue;
+      counts.refused += 1;
+      if (figures.refusal === undefined) counts.reason ??= message.reason;
     }
-    const stalled = stalledMail.worstFirst();
-    for (const [name, { count }] of stalled) destinations.get(name)!.stalled = count;
-    const [worstDestination, { oldest }] = stalled[0] ?? ['', emptyTally()];
-    const backlog = {
-      waiting,
-      old,
-      stalled: { count: stalled.reduce((sum, [, { count }]) => sum + count, 0), oldest },
-      stalledDestinations: stalled.length,
-      worstDestination,
-      failed: (failed.oldest?.ageMs ?? 0) >= OLD_MS ? failed : emptyTally(),
-    };
-    return { backlog, destinations: [...destinations.values()] };
   }
+  const stalled = stalledMail.worstFirst();
+  for (const [name, { count }] of stalled) destinations.get(name)!.stalled = count;
+  const [worstDestination, { oldest }] = stalled[0] ?? ['', emptyTally()];
+  const backlog = {
+    waiting,
+    old,
+    stalled: { count: stalled.reduce((sum, [, { count }]) => sum + count, 0), oldest },
+    stalledDestinations: stalled.length,
+    worstDestination,
+    failed: (failed.oldest?.ageMs ?? 0) >= OLD_MS ? failed : emptyTally(),
+  };
+  return { backlog, destinations: [...destinations.values()] };
 }
 
 export function noCounts(name: string): DestinationCounts {

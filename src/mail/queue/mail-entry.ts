@@ -170,6 +170,8 @@ export interface LoginStatsPage {
 /** A summary as the gateway returns it. */
 export interface DomainPage {
   readonly domains: readonly DomainSummary[];
+  /** When the figures were exact, if a mail node has counted them before this request. */
+  readonly countedAt?: number;
   /** The cursor that continues a bounded summary; absent at the end of the queue. */
   readonly next?: string;
 }

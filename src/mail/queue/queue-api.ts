@@ -6,6 +6,7 @@ import { parseDuration } from '../../config/duration.js';
 import { HttpError } from '../../platform/http.js';
 import { Response } from '../../service/response.js';
 import { type MessageReference, queueFilterFields } from '../history/history-api.js';
+import { SUMMARY_SIDES } from './domain-ages.js';
 import type { MailDetails } from './mail-entry.js';
 import {
   MAIL_STATES,
@@ -32,7 +33,7 @@ export const filterFields = {
   unreported: z.literal('true').optional().describe('Only kept mail whose bounce has failed'),
 };
 
-export const summaryByField = z.enum(['from', 'to']).default('to');
+export const summaryByField = z.enum(SUMMARY_SIDES).default('to');
 
 export function limitField(fallback: number): z.ZodDefault<z.ZodCoercedNumber> {
   return z.coerce.number().int().min(1).max(PAGE_SIZE_MAX).default(fallback);

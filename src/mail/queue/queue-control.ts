@@ -5,7 +5,7 @@ import { actionText } from '../../base/audit-text.js';
 import { concurrencyLimit } from '../../base/concurrency-limit.js';
 import { classifyReply } from '../../base/error-replies.js';
 import { OperationalError } from '../../base/errors.js';
-import { checkIdentifier, DATA_BYTES_MAX } from '../../client/jobs/job.js';
+import { checkIdentifier } from '../../client/jobs/job.js';
 import { JOURNAL, type Journaled } from '../../client/jobs/journal.js';
 import { JobQueue } from '../../client/jobs/queue.js';
 import type { JobOutline, JobState } from '../../client/jobs/queue-view.js';
@@ -19,16 +19,17 @@ import type { WaitingEntry } from '../history/timeline.js';
 import { headerOf } from '../message/message-head.js';
 import { MESSAGE_QUEUE } from '../queue-layout.js';
 import { BodyStore, messageIdOf, PartMissingError } from './bodies.js';
+import { type CountedDomains, QueueCensus } from './census.js';
 import { destinationOfGroup } from './destination-names.js';
 import { readOverview } from './destination-overview.js';
 import { restrictedDestinations, resumeDestinations } from './destination-status.js';
+import { DomainAges, domainsOf, type SummarySide, summarize } from './domain-ages.js';
 import { baseEvent } from './entry-events.js';
 import { handoverOf } from './handover-format.js';
 import { type KeptBatch, KeptMail } from './kept-mail.js';
 import type {
   DestinationOverview,
   DestinationStatus,
-  DomainSummary,
   MailDetails,
   MailEntry,
   MailList,
@@ -36,6 +37,7 @@ import type {
 } from './mail-entry.js';
 import { nextAttemptAt, withoutBudgetDueTime } from './next-attempt.js';
 import { deletePauses, pausesAffecting } from './pause-records.js';
+import { readPayloads, withPayloads } from './payload-reader.js';
 import type { MailPayload } from './queue.js';
 import { QueueScan } from './queue-scan.js';
 import { RecipientRemoval } from './recipient-removal.js';
@@ -95,9 +97,6 @@ export function bulkFilterOf(input: MailFilterInput, all: boolean): MailFilter |
   return all || Object.keys(filter).length > 0 ? filter : null;
 }
 
-/** Upper bounds of the buckets in DomainSummary.ages. */
-export const AGES_MINUTES = [5, 10, 20, 40, 80, 160, 320, 640, 1280] as const;
-
 export const MAIL_CHANGES = ['retry', 'hold', 'release', 'delete', 'resend'] as const;
 export type MailChange = (typeof MAIL_CHANGES)[number];
 
@@ -122,8 +121,6 @@ const DEFAULT_STATES: Readonly<Record<Exclude<MailChange, 'delete'>, readonly Ma
   resend: MAIL_STATES,
 };
 
-/** Size of the payload prefix that is read first. It nearly always contains the envelope. */
-const ENVELOPE_BYTES = 2_048;
 const TIMEOUT_MS = 10_000;
 /** The jobs and events of one script call, which keeps all other clients waiting. */
 const STEP_ITEMS_MAX = 400;
@@ -152,6 +149,7 @@ export class QueueControl {
   readonly #kept: KeptMail;
   readonly #resender: MailResender;
   readonly #removals: Removals;
+  readonly #census: QueueCensus;
   readonly #recipientRemoval: RecipientRemoval;
   readonly #clock: Clock;
   readonly #store: JobStore;
@@ -169,6 +167,7 @@ export class QueueControl {
     this.#kept = new KeptMail(store, prefix, clock);
     this.#resender = new MailResender(store, options, this.#bodies, this.#kept);
     this.#removals = new Removals(store, prefix);
+    this.#census = new QueueCensus(store, prefix);
     this.#recipientRemoval = new RecipientRemoval(store, options, this.#jobs.admin, this.#kept);
     this.#clock = clock;
     this.#store = store;
@@ -214,7 +213,7 @@ export class QueueControl {
       const left = limit - entries.length;
       if (left <= 0) break;
       const ids = await admin.ids(place, { limit: left, newestFirst: place === 'dead' });
-      const { jobs, contents } = await this.#withPayloads(await admin.outlines(ids));
+      const { jobs, contents } = await withPayloads(admin, await admin.outlines(ids));
       entries.push(...(await this.#entriesOf(jobs, contents, now)));
     }
     return this.#withNextAttempts(entries);
@@ -340,7 +339,10 @@ export class QueueControl {
   /** Null for a message that cannot be read, which an operator must still be able to change. */
   async #readablePayloads(ids: readonly string[]): Promise<(MailPayload | null)[]> {
     try {
-      return await this.#readPayloads(ids.map((id) => ({ id })));
+      return await readPayloads(
+        this.#jobs.admin,
+        ids.map((id) => ({ id })),
+      );
     } catch (error) {
       // The store is unavailable or slow, which says nothing about the message.
       if (error instanceof OperationalError || classifyReply(error) !== 'permanent') throw error;
@@ -353,7 +355,7 @@ export class QueueControl {
     const entries: WaitingEntry[] = [];
     for await (const page of this.#jobPages({ ids })) {
       const jobs = page.filter(({ place }) => place !== 'dead');
-      const contents = await this.#readPayloads(jobs);
+      const contents = await readPayloads(this.#jobs.admin, jobs);
       for (const [at, { id, place }] of jobs.entries()) {
         entries.push({ id, to: contents[at]?.facts.envelope.to ?? [], isHeld: place === 'held' });
       }
@@ -373,6 +375,7 @@ export class QueueControl {
     await this.#bodies.releaseUnused([...jobs, ...jobs.map(messageIdOf)]);
     await this.#kept.delete(jobs);
     await this.#removals.add(jobs);
+    if (jobs.length > 0) await this.#census.noteDeletion();
     return removed;
   }
 
@@ -402,6 +405,7 @@ export class QueueControl {
           partial.map(({ id }) => inTurn(() => this.#recipientRemoval.remove(id, isRemoved))),
         )),
       ];
+      if (partial.length > 0) await this.#census.noteDeletion();
       for (const id of ids.filter((_, at) => !results[at])) missed.add(id);
       changed += results.filter(Boolean).length;
       onProgress(changed);
@@ -438,24 +442,20 @@ export class QueueControl {
     return count;
   }
 
-  /** The domains of recipients, or of senders, with most messages first. */
-  async summary(filter: MailFilter, by: 'from' | 'to', scan?: QueueScan): Promise<DomainSummary[]> {
-    const counts = new Map<string, number[]>();
-    const now = this.#clock.now();
+  /**
+   * The domains of recipients, or of senders, with most messages first. Without a filter or a scan,
+   * the figures of a long queue are those of the last census.
+   */
+  async summary(filter: MailFilter, by: SummarySide, scan?: QueueScan): Promise<CountedDomains> {
+    const isWhole = Object.keys(filter).length === 0 && scan === undefined;
+    const saved = isWhole ? await this.#census.readDomains(by) : null;
+    if (saved !== null) return saved;
+    const ages = new DomainAges(this.#clock.now());
     for await (const entries of this.#scanPages(filter, scan)) {
-      for (const { from, to, receivedAt } of entries) {
-        const minutes = (now - receivedAt) / 60_000;
-        const column = AGES_MINUTES.findIndex((limit) => minutes < limit);
-        for (const domain of new Set((by === 'to' ? to : [from]).map(domainOf))) {
-          const ages = counts.get(domain) ?? Array<number>(AGES_MINUTES.length + 1).fill(0);
-          ages[column < 0 ? AGES_MINUTES.length : column]! += 1;
-          counts.set(domain, ages);
-        }
-      }
+      for (const { from, to, receivedAt } of entries)
+        ages.add(domainsOf(by === 'to' ? to : [from]), receivedAt);
     }
-    return [...counts]
-      .map(([domain, ages]) => ({ domain, total: ages.reduce((sum, one) => sum + one, 0), ages }))
-      .sort((a, b) => b.total - a.total || (a.domain < b.domain ? -1 : 1));
+    return { domains: summarize(ages.saved) };
   }
 
   /** Scans the queue, unordered. Concurrent inserts can cause duplicates. */
@@ -465,7 +465,7 @@ export class QueueControl {
     const matches = messageMatcher(filter);
     for await (const page of this.#jobPages(filter, scan)) {
       const wanted = page.filter((job) => states.includes(stateOf(job, now)));
-      const { jobs, contents } = await this.#withPayloads(wanted);
+      const { jobs, contents } = await withPayloads(this.#jobs.admin, wanted);
       const entries = await this.#entriesOf(jobs, contents, now, choiceOf(filter));
       yield entries.filter((entry, at) => {
         // The login of a damaged message is unknown.
@@ -550,51 +550,11 @@ export class QueueControl {
       if (!(error instanceof PartMissingError)) throw error;
     }
   }
-
-  /** Omits the messages that have left the queue meanwhile, which would look damaged. */
-  async #withPayloads(
-    jobs: readonly JobSummary[],
-  ): Promise<{ jobs: JobSummary[]; contents: (MailPayload | null)[] }> {
-    const contents = await this.#readPayloads(jobs);
-    const gone = new Set(jobs.filter((_, at) => contents[at] === null).map(({ id }) => id));
-    for (const { id } of await this.#jobs.admin.outlines([...gone])) gone.delete(id);
-    const isQueued = (_: unknown, at: number): boolean => !gone.has(jobs[at]!.id);
-    return { jobs: jobs.filter(isQueued), contents: contents.filter(isQueued) };
-  }
-
-  async #readPayloads(jobs: readonly { readonly id: string }[]): Promise<(MailPayload | null)[]> {
-    const { admin } = this.#jobs;
-    const ids = jobs.map(({ id }) => id);
-    const texts = await admin.beginnings(ids, ENVELOPE_BYTES);
-    return Promise.all(
-      texts.map(async (text, at) => {
-        const found = parsePayloadPrefix(text);
-        if (found !== undefined || Buffer.byteLength(text) < ENVELOPE_BYTES) return found ?? null;
-        const [whole = ''] = await admin.beginnings([ids[at]!], DATA_BYTES_MAX);
-        return parsePayloadPrefix(whole) ?? null;
-      }),
-    );
-  }
 }
 
 function oldestOf(entries: ReadonlyMap<string, MailEntry>, limit: number): Map<string, MailEntry> {
   const sorted = [...entries].sort(([, a], [, b]) => a.receivedAt - b.receivedAt);
   return new Map(sorted.slice(0, limit));
-}
-
-/** Parses a payload up to its body. Undefined if the text is cut short or is not a mail job. */
-function parsePayloadPrefix(text: string): MailPayload | undefined {
-  // This cannot match inside a JSON string, where the quotes would be escaped.
-  const end = /,"(body|headers)":/.exec(text);
-  if (end === null) return undefined;
-  try {
-    const content = JSON.parse(
-      text.slice(0, end.index) + (end[1] === 'body' ? '}' : ''),
-    ) as MailPayload;
-    return typeof content.facts?.envelope === 'object' ? content : undefined;
-  } catch {
-    return undefined;
-  }
 }
 
 /** A due message is reported as ready, although it stays `delayed` until a worker polls. */
@@ -628,9 +588,4 @@ function choiceOf({ resendable }: MailFilter): ResendChoice {
 
 function isKeptFor(entry: MailEntry, { to }: MailFilter): boolean {
   return entry.kept !== undefined && messageMatcher({ to })({ ...entry, to: entry.kept.to });
-}
-
-/** Empty for the sender of a bounce. */
-function domainOf(address: string): string {
-  return address.slice(address.lastIndexOf('@') + 1).toLowerCase();
 }

@@ -4,7 +4,7 @@
 import { scanHash } from '../../client/jobs/hash-scan.js';
 import type { QueueKeys } from '../../client/jobs/keys.js';
 import { HELD_UNTIL } from '../../client/jobs/lua.js';
-import { readState } from '../../client/jobs/records.js';
+import { type JobRecord, readState } from '../../client/jobs/records.js';
 import type { JobStore } from '../../client/jobs/store.js';
 import { timeOfQueueId, WEBHOOK_WAIT_MS } from './queue.js';
 import { isBounceLane } from './sender-lane.js';
@@ -24,30 +24,47 @@ export interface MessageState {
 const PAGE_SIZE = 250;
 const QUEUE_ID = /^[\da-z]{22}\b/;
 
-/** Yields each waiting or failed message once. Held mail is left out. */
+interface MessagePage {
+  /** The waiting and the failed messages. Held mail is left out. */
+  readonly messages: readonly MessageState[];
+  /** All messages that have not failed, including held mail. */
+  readonly pendingIds: readonly string[];
+}
+
+/** Yields each message once. */
 export async function* messagePages(
   store: Pick<JobStore, 'command'>,
   keys: QueueKeys,
   now: number,
-): AsyncGenerator<MessageState[]> {
+): AsyncGenerator<MessagePage> {
   // HSCAN may repeat a field while the hash shrinks.
   const seen = new Set<string>();
   for await (const page of scanHash(store, keys.named('state'), PAGE_SIZE)) {
     const ids = page.map(([id]) => id);
     const dueTimes = (await store.command('zmscore', keys.named('delayed'), ...ids)) as unknown[];
-    yield page.flatMap(([id, text], at) => {
+    const messages: MessageState[] = [];
+    const pendingIds: string[] = [];
+    for (const [at, [id, text]] of page.entries()) {
       const state = readState(text);
-      const dueAt = Number(dueTimes[at] ?? 0);
-      if (state === null || dueAt >= HELD_UNTIL || !QUEUE_ID.test(id) || seen.has(id)) return [];
+      if (state === null || seen.has(id)) continue;
       seen.add(id);
-      const { reason, tries: attempts, group } = state.job;
-      const ageMs = Math.max(0, now - timeOfQueueId(id));
-      // Only a bounce that a webhook may replace is delayed without a reason.
-      if (dueAt > 0 && reason === '' && ageMs < WEBHOOK_WAIT_MS) return [];
-      const isBounce = isBounceLane(state.lane);
-      return { id, ageMs, reason, attempts, group, isBounce, hasFailed: state.isDead };
-    });
+      if (!state.isDead) pendingIds.push(id);
+      const message = messageOf(id, state, Number(dueTimes[at] ?? 0), now);
+      if (message !== null) messages.push(message);
+    }
+    yield { messages, pendingIds };
   }
+}
+
+/** Null unless the message waits for delivery or has failed. */
+function messageOf(id: string, state: JobRecord, dueAt: number, now: number): MessageState | null {
+  if (dueAt >= HELD_UNTIL || !QUEUE_ID.test(id)) return null;
+  const { reason, tries: attempts, group } = state.job;
+  const ageMs = Math.max(0, now - timeOfQueueId(id));
+  // Only a bounce that a webhook may replace is delayed without a reason.
+  if (dueAt > 0 && reason === '' && ageMs < WEBHOOK_WAIT_MS) return null;
+  const isBounce = isBounceLane(state.lane);
+  return { id, ageMs, reason, attempts, group, isBounce, hasFailed: state.isDead };
 }
 
 export interface MessageTally {

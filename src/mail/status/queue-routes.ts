@@ -17,7 +17,7 @@ import { z } from 'zod';
 import { actionText } from '../../base/audit-text.js';
 import { StoreUnavailableError } from '../../client/connection/store.js';
 import { HttpError, type HttpRequest, type HttpResponse } from '../../platform/http.js';
-import { responseOf } from '../../service/response.js';
+import { json, responseOf } from '../../service/response.js';
 import { type Routable, Router } from '../../service/router.js';
 import { loginField, searchFields, searchHistory, showHistory } from '../history/history-api.js';
 import {
@@ -82,7 +82,12 @@ const ROUTER = new Router<ReadRoute | ChangeRoute>([
   {
     method: 'GET',
     path: '/queue/summary',
-    answer: (queue, input) => queue.summary(filterOf(input), input.by),
+    async answer(queue, input) {
+      const { domains, countedAt } = await queue.summary(filterOf(input), input.by);
+      if (countedAt === undefined) return domains;
+      const modified = new Date(countedAt).toUTCString();
+      return json(200, domains, { 'last-modified': modified, 'cache-control': 'no-store' });
+    },
   },
   {
     method: 'GET',

@@ -5,7 +5,7 @@ import { JobQueue } from '../../../../src/client/jobs/jobs.js';
 import { backlogFindings } from '../../../../src/diagnostics/backlog-findings.js';
 import { mailFindings } from '../../../../src/diagnostics/mail-findings.js';
 import { readBacklog } from '../../../../src/mail/queue/backlog.js';
-import { QueueCensus } from '../../../../src/mail/queue/census.js';
+import { CensusTaker } from '../../../../src/mail/queue/census.js';
 import { readOverview } from '../../../../src/mail/queue/destination-overview.js';
 import { LastDeliveries } from '../../../../src/mail/queue/last-deliveries.js';
 import { newQueueId } from '../../../../src/mail/queue/queue.js';
@@ -166,9 +166,9 @@ it('an outage at many small destinations counts in full, and one node counts for
 
   const first = watchedStore();
   const other = watchedStore();
-  await new QueueCensus(first, 'many:').refresh();
+  await new CensusTaker(first, 'many:').refresh();
   expect(Math.max(...first.calls.map((call) => call.length))).toBeLessThan(500);
-  await new QueueCensus(other, 'many:').refresh();
+  await new CensusTaker(other, 'many:').refresh();
   expect(await readBacklog(other, 'many:')).toMatchObject(expected);
   const { overview, total } = await readOverview(other, 'many:', 1);
   expect([total, overview]).toMatchObject([300, [{ waiting: 10, stalled: 10 }]]);
@@ -186,7 +186,7 @@ it('a long queue is counted again only after it has changed', async () => {
   const scansOfTurn = async (): Promise<number> => {
     const store = watchedStore();
     await server.store.command('del', 'idle:{q}:census:turn');
-    await new QueueCensus(store, 'idle:').refresh();
+    await new CensusTaker(store, 'idle:').refresh();
     return store.scans().length;
   };
   expect(await scansOfTurn()).toBeGreaterThan(0);
