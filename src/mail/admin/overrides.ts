@@ -50,12 +50,11 @@ export async function removeOverride(
   who: string,
 ): Promise<Override> {
   const stored = new OverrideStore(store, namespace);
-  const overrides = (await stored.list()).filter(({ limit }) => limit === name);
   // The limit may no longer be configured, so its kind of target is unknown.
-  const found = (['user', 'client', 'sender-domain'] as const)
+  const names = (['user', 'client', 'sender-domain'] as const)
     .map((by) => parseTarget(by, who))
-    .map((wanted) => overrides.find(({ target }) => target === wanted))
-    .find((override) => override !== undefined);
+    .flatMap((target) => (target instanceof InvalidValue ? [] : { limit: name, target }));
+  const found = (await stored.read(names)).find((override) => override !== null);
   if (found === undefined)
     throw new RefusedChangeError('missing', `${name} has no override for ${who}`);
   await stored.delete(found);

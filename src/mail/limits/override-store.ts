@@ -1,5 +1,6 @@
 // The overrides of limits in the store: a hash with a JSON value for each `<limit> <target>`. Its
-// field `version` changes with every write, so nodes poll that field only.
+// field `version` changes with every write, so nodes poll that field only. It also names the last
+// changes (../lua/put-override.lua): another field would count as an override after a flush.
 
 import { script } from '../../client/jobs/lua.js';
 import type { JobStore } from '../../client/jobs/store.js';
@@ -8,7 +9,12 @@ import { mailKeys } from '../keys.js';
 import type { Override } from '../list-types.js';
 import * as lua from '../lua/texts.js';
 
-const putOverride = script('limits_override', lua.putOverride);
+/** Nodes read this log once per second. After more changes than that, they read all overrides. */
+const CHANGES_KEPT = 20;
+
+const putOverride = script('limits_override', lua.putOverride, { CHANGES_KEPT });
+
+export type OverrideName = Pick<Override, 'limit' | 'target'>;
 
 export class OverrideStore {
   readonly #store: JobStore;
@@ -31,6 +37,13 @@ export class OverrideStore {
       .flatMap((field) => parseOverride(hash[field]!) ?? []);
   }
 
+  /** Null for a name without an override. */
+  async read(names: readonly OverrideName[]): Promise<(Override | null)[]> {
+    if (names.length === 0) return [];
+    const texts = await this.#store.command('hmget', this.#key, ...names.map(fieldOf));
+    return (texts as (string | null)[]).map((text) => parseOverride(text ?? ''));
+  }
+
   set(override: Override): Promise<void> {
     return this.#put(override, JSON.stringify(override));
   }
@@ -39,10 +52,29 @@ export class OverrideStore {
     return this.#put(override, '');
   }
 
-  async #put({ limit, target }: Override, value: string): Promise<void> {
-    const args = [`${limit} ${target}`, value, entropyOf(this.#store).bytes(8).toString('hex')];
+  async #put(name: OverrideName, value: string): Promise<void> {
+    const args = [fieldOf(name), value, entropyOf(this.#store).bytes(8).toString('hex')];
     await this.#store.script(putOverride, [this.#key], args);
   }
+}
+
+function fieldOf({ limit, target }: OverrideName): string {
+  return `${limit} ${target}`;
+}
+
+/**
+ * The overrides that changed between two versions. Null if the log does not reach back to `from`,
+ * as after a flush, or a change by 0.12.0, which replaces the log with a nonce.
+ */
+export function changedOverrides(from: string | null, to: string | null): OverrideName[] | null {
+  if (from === null || to === null) return null;
+  const changes = to.split('\n');
+  const known = changes.indexOf(from.split('\n', 1)[0]!);
+  if (known < 0) return null;
+  return changes.slice(0, known).map((change) => {
+    const [, , limit = '', ...words] = change.split(' ');
+    return { limit, target: words.join(' ') };
+  });
 }
 
 /** Returns null for the hash's `version` field, and for corrupt JSON. */

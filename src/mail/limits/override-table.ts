@@ -4,7 +4,7 @@
 import { isIP } from 'node:net';
 import { networkName } from '../../base/ip-address.js';
 import { InvalidValue, quoted } from '../../config/problem.js';
-import { domainOf, findDomain, parseDomainEntry } from '../address/domains.js';
+import { domainOf, parseDomainEntry } from '../address/domains.js';
 import { parseNetwork } from '../address/networks.js';
 import type { Override } from '../list-types.js';
 import { type Limit, limitKind, type Subject } from './limit.js';
@@ -55,45 +55,56 @@ export function applyOverride(
   return { ...row, max: parsed.max, perMs: parsed.perMs, burst: parsed.burst };
 }
 
-/** The overrides of one limit. The cost of a lookup does not grow with their number. */
-export class OverrideTable {
-  /** Targets whose override is invalid for this limit, for example after a reconfiguration. */
-  readonly skipped: string[] = [];
-  readonly #baseLimit: Limit;
-  readonly #byTarget = new Map<string, Limit | null>();
-  /** The prefix lengths of the networks, longest first. */
-  readonly #prefixLengths: readonly number[];
+/**
+ * The targets whose override would apply to a client address, user or domain, the most specific
+ * first. `prefixLengths` are those of the networks to consider, longest first.
+ */
+export function targetsOf(by: Subject, who: string, prefixLengths: readonly number[]): string[] {
+  if (by === 'user') return [who, `@${domainOf(who)}`];
+  if (by === 'client')
+    return isIP(who) === 0 ? [] : prefixLengths.map((length) => networkName(who, length));
+  return [who, ...Array.from(who.matchAll(/\./g), ({ index }) => who.slice(index))];
+}
 
-  constructor(row: Limit, overrides: readonly Override[]) {
-    this.#baseLimit = row;
-    const lengths = new Set<number>();
-    for (const override of overrides) {
-      const { target } = override;
-      const limit = applyOverride(row, override);
-      if (limit instanceof InvalidValue || parseTarget(row.by, target) !== target) {
-        this.skipped.push(target);
-        continue;
-      }
-      this.#byTarget.set(target, limit);
-      if (row.by === 'client') lengths.add(Number(target.split('/')[1]));
+/** The overrides of one limit. The cost of a lookup or a change does not grow with their number. */
+export class OverrideTable {
+  readonly baseLimit: Limit;
+  readonly #byTarget = new Map<string, Limit | null>();
+  /** Of the networks that have had an override, longest first. */
+  readonly #prefixLengths: number[] = [];
+
+  constructor(row: Limit) {
+    this.baseLimit = row;
+  }
+
+  /** False if the override is invalid for this limit, for example after a reconfiguration. */
+  set(override: Override): boolean {
+    const { target } = override;
+    const { by } = this.baseLimit;
+    const limit = applyOverride(this.baseLimit, override);
+    if (limit instanceof InvalidValue || parseTarget(by, target) !== target) {
+      this.delete(target);
+      return false;
     }
-    this.#prefixLengths = [...lengths].sort((a, b) => b - a);
+    this.#byTarget.set(target, limit);
+    const length = Number(target.split('/')[1]);
+    if (by === 'client' && !this.#prefixLengths.includes(length)) {
+      this.#prefixLengths.push(length);
+      this.#prefixLengths.sort((a, b) => b - a);
+    }
+    return true;
+  }
+
+  delete(target: string): void {
+    this.#byTarget.delete(target);
   }
 
   /** The limit for a client address, user or domain; null: unlimited. */
   limitFor(who: string): Limit | null {
-    const found = this.#findOverride(who);
-    return found === undefined ? this.#baseLimit : found;
-  }
-
-  #findOverride(who: string): Limit | null | undefined {
-    const { by } = this.#baseLimit;
-    if (by !== 'client' && by !== 'user') return findDomain(this.#byTarget, who);
-    if (by === 'client' && isIP(who) === 0) return undefined;
-    const targets =
-      by === 'user'
-        ? [who, `@${domainOf(who)}`]
-        : this.#prefixLengths.map((length) => networkName(who, length));
-    return targets.map((target) => this.#byTarget.get(target)).find((one) => one !== undefined);
+    for (const target of targetsOf(this.baseLimit.by, who, this.#prefixLengths)) {
+      const found = this.#byTarget.get(target);
+      if (found !== undefined) return found;
+    }
+    return this.baseLimit;
   }
 }

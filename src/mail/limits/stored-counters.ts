@@ -13,7 +13,7 @@ import { parseLooseNetwork } from '../address/networks.js';
 import { limitPrefix } from '../keys.js';
 import type { Limit } from './limit.js';
 import { OverrideStore } from './override-store.js';
-import { OverrideTable } from './override-table.js';
+import { OverrideTable, targetsOf } from './override-table.js';
 import { applicableLimits } from './uses.js';
 
 export interface RunningLimit {
@@ -22,6 +22,7 @@ export interface RunningLimit {
 }
 
 const UNLIMITED = Number.POSITIVE_INFINITY;
+const ALL_PREFIX_LENGTHS = Array.from({ length: 129 }, (_, at) => 128 - at);
 
 /** The limits of all running mail nodes and policy servers. */
 export async function runningLimits(store: JobStore, namespace: string): Promise<RunningLimit[]> {
@@ -40,13 +41,15 @@ export async function mailCounters(
   limits: readonly RunningLimit[],
   who: string,
 ): Promise<(StoredCounter | InvalidValue)[]> {
-  if (limits.length === 0) return [];
-  const overrides = await new OverrideStore(store, namespace).list();
-  return limits.map(({ row, node }) => {
+  const overrides = new OverrideStore(store, namespace);
+  const counterOf = async ({ row, node }: RunningLimit) => {
     const spellings = spellingsOf(row, who.trim());
     if (spellings instanceof InvalidValue) return spellings;
-    const own = overrides.filter(({ limit }) => limit === row.name);
-    const table = new OverrideTable(row, own);
+    const names = spellings
+      .flatMap((text) => targetsOf(row.by, text.toLowerCase(), ALL_PREFIX_LENGTHS))
+      .map((target) => ({ limit: row.name, target }));
+    const table = new OverrideTable(row);
+    for (const override of await overrides.read(names)) if (override !== null) table.set(override);
     const lookup = { limitFor: (_: Limit, subject: string) => table.limitFor(subject) };
     const prefix = String(node.facts.rate_limit_prefix);
     // After a store becomes sharded, a counter keeps its old key until its next use.
@@ -59,7 +62,8 @@ export async function mailCounters(
     );
     const { limit = { ...row, max: UNLIMITED, burst: UNLIMITED }, subject = who } = uses[0] ?? {};
     return { by: row.by, subject, rule: limit, keys: uses.map(({ key }) => key) };
-  });
+  };
+  return Promise.all(limits.map(counterOf));
 }
 
 function spellingsOf({ name, by, ipv6Prefix }: Limit, who: string): string[] | InvalidValue {
