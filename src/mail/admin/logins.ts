@@ -195,8 +195,7 @@ export async function enableLogin(access: SealedAccess, name: string): Promise<v
 export async function removeLogin(access: SealedAccess, name: string): Promise<void> {
   const owners = runningNodes(access).filter((node) => hasFileLogin(node, name));
   const summaries = new ListSummaries(access.store, access.namespace);
-  const stored = await summaries.logins({ find: foldCase(name) });
-  const login = stored.items.find((one) => foldCase(one.name) === foldCase(name));
+  const [login] = await summaries.loginsNamed([foldCase(name)]);
   if (owners.length > 0 && login?.state === 'disabled') {
     const why = `${name} is in the files of ${nodeIds(owners)}, and could log in again`;
     throw new RefusedChangeError('conflict', `${why}; delete it there first, or enable it`);

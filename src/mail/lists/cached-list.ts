@@ -65,16 +65,21 @@ export class CachedList<K extends ListKind> {
     return { stored, tombstones: await store.tombstones(this.#kind, fields) };
   }
 
-  /** `changedFields` is null if the change log does not explain the update, which is then whole. */
-  apply({ stored, tombstones }: ListUpdate<K>, changedFields: readonly string[] | null): void {
+  /**
+   * `changedFields` is null if the change log does not explain the update, which is then whole.
+   * Returns the names whose record may have changed.
+   */
+  apply({ stored, tombstones }: ListUpdate<K>, changedFields: readonly string[] | null): string[] {
     const known = changedFields === null ? this.records.keys() : namesIn(this.#kind, changedFields);
-    for (const name of new Set([...known, ...stored.keys(), ...tombstones.keys()])) {
+    const names = new Set([...known, ...stored.keys(), ...tombstones.keys()]);
+    for (const name of names) {
       const before = this.#stored.get(name);
       if (changedFields === null && before !== undefined)
-        this.#vanished.set(name, { record: this.records.get(name)!, secretId: before.secretId });
+        this.#vanished.set(name, { ...before, record: this.records.get(name)! });
       this.#noteTombstone(name, tombstones.get(name));
       this.#use(name, stored.get(name));
     }
+    return [...names];
   }
 
   /** Writes the vanished records and tombstones back. Later changes in the store take precedence. */

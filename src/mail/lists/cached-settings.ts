@@ -5,7 +5,10 @@ import type { SealedHashState, SealedStore, StoredRecord } from './sealed-store.
 import { SETTINGS_NAME, type SettingsProposal, type SettingsRecord } from './settings-record.js';
 
 /** A direct write to the hash changes no version, so every so many polls read the record anyway. */
-const POLLS_PER_READ = 5;
+const POLLS_PER_READ_MIN = 5;
+/** A larger record is read less often, so that an idle program's load stays the same. */
+const BYTES_PER_POLL = 2_000;
+const FIELD = `settings:${SETTINGS_NAME}`;
 
 export class CachedSettings {
   record: SettingsRecord | null = null;
@@ -16,7 +19,7 @@ export class CachedSettings {
   #proposalId = '';
   #secretId = '';
   #read: { readonly from: SealedStore; readonly version: string } | null = null;
-  #polls = 0;
+  #pollsUntilRead = 0;
 
   /** The state is that of the sealed hash, and was read just before. */
   async refresh(store: SealedStore, { version, proposal }: SealedHashState): Promise<void> {
@@ -24,11 +27,18 @@ export class CachedSettings {
       this.proposal = await store.readProposal(proposal);
       this.#proposalId = proposal;
     }
-    const isDue = this.record !== null && ++this.#polls % POLLS_PER_READ === 0;
-    if (this.#read?.from === store && this.#read.version === version && !isDue) return;
-    const found = await store.readStored('settings', [`settings:${SETTINGS_NAME}`]);
-    this.state = this.#take(found.get(SETTINGS_NAME));
+    const isDue = this.record !== null && --this.#pollsUntilRead <= 0;
+    if (isDue || (await this.#hasChanged(store, version))) {
+      const stored = (await store.readStored('settings', [FIELD])).get(SETTINGS_NAME);
+      this.state = this.#take(stored);
+      this.#pollsUntilRead = Math.max(POLLS_PER_READ_MIN, (stored?.bytes ?? 0) / BYTES_PER_POLL);
+    }
     this.#read = { from: store, version };
+  }
+
+  async #hasChanged(store: SealedStore, version: string): Promise<boolean> {
+    if (this.#read?.from !== store) return true;
+    return (await store.changedFields(this.#read.version, version))?.includes(FIELD) ?? true;
   }
 
   /** True if the stored record is readable now, but not with these secrets. */

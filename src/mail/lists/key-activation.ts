@@ -43,8 +43,10 @@ export class KeyActivation {
   readonly #store: JobStore;
   readonly #clock: Clock;
   readonly #log: Logger;
-  /** Sorted by `dueAt`. */
-  #pending: PendingKey[] = [];
+  /** By domain. */
+  readonly #pending = new Map<string, PendingKey>();
+  /** No lookup is due before this monotonic time. */
+  #nextDueAt = 0;
   #isPolling = false;
 
   constructor(store: JobStore, clock: Clock, log: Logger) {
@@ -53,28 +55,31 @@ export class KeyActivation {
     this.#log = log;
   }
 
-  /** Call when the domains have changed. */
-  watch({ domains }: ListCache): void {
-    const known = new Map(this.#pending.map((entry) => [entry.domain, entry]));
-    this.#pending = [...domains].flatMap(([domain, record]) => {
-      const key = record === 'unreadable' ? undefined : keyInState(record, 'pending');
-      if (key === undefined) return [];
-      const before = known.get(domain);
-      return before?.key.selector === key.selector ? before : { domain, key, dueAt: 0 };
-    });
-    this.#pending.sort((a, b) => a.dueAt - b.dueAt);
+  /** Call with the names of the domains that have changed. */
+  watch({ domains }: ListCache, changed: readonly string[]): void {
+    for (const domain of changed) {
+      const record = domains.get(domain);
+      const key = typeof record === 'object' ? keyInState(record, 'pending') : undefined;
+      if (key === undefined) this.#pending.delete(domain);
+      else if (this.#pending.get(domain)?.key.selector !== key.selector) {
+        this.#pending.set(domain, { domain, key, dueAt: 0 });
+        this.#nextDueAt = 0;
+      }
+    }
   }
 
   /** Never rejects. */
   async poll(sealed: SealedStore, resolver: DnsResolver): Promise<void> {
     const now = this.#clock.monotonic();
-    const due = this.#pending.slice(0, LOOKUPS_PER_POLL).filter(({ dueAt }) => dueAt <= now);
-    if (due.length === 0 || this.#isPolling) return;
+    if (now < this.#nextDueAt || this.#isPolling) return;
+    const due = [...this.#pending.values().filter(({ dueAt }) => dueAt <= now)]
+      .sort((a, b) => a.dueAt - b.dueAt)
+      .slice(0, LOOKUPS_PER_POLL);
     for (const entry of due) {
       const ageMs = this.#clock.now() - entry.key.since;
       entry.dueAt = now + Math.min(Math.max(ageMs / 10, RETRY_MS_MIN), RETRY_MS_MAX);
     }
-    this.#pending.sort((a, b) => a.dueAt - b.dueAt);
+    this.#nextDueAt = Math.min(...this.#pending.values().map(({ dueAt }) => dueAt));
     this.#isPolling = true;
     await Promise.all(due.map((entry) => this.#tryKey(entry, sealed, resolver)));
     this.#isPolling = false;

@@ -13,6 +13,12 @@ import { type DomainRecord, keyInState, withVanishedKey } from './domain-record.
 import { withVanishedLogin } from './login-record.js';
 import type { SealedStore } from './sealed-store.js';
 
+/** The names of records that were added, changed or removed. */
+export interface ChangedNames {
+  readonly logins: readonly string[];
+  readonly domains: readonly string[];
+}
+
 export class ListCache implements StoredDkimKeys {
   readonly #logins = new CachedList('login', withVanishedLogin);
   readonly #domains = new CachedList('domain', withVanishedKey);
@@ -30,11 +36,11 @@ export class ListCache implements StoredDkimKeys {
   /** The store's error reply to the last refresh; empty if there was none. */
   error = '';
   readonly #log: Logger;
-  readonly #onChange: () => void;
+  readonly #onChange: (changed: ChangedNames) => void;
   readonly #parsedKeys = new WeakMap<DomainRecord, readonly DkimKey[]>();
   #loaded: { readonly from: SealedStore; readonly version: string } | null = null;
 
-  constructor(store: SealedStore, log: Logger, onChange: () => void) {
+  constructor(store: SealedStore, log: Logger, onChange: (changed: ChangedNames) => void) {
     this.store = store;
     this.#log = log;
     this.#onChange = onChange;
@@ -86,7 +92,7 @@ export class ListCache implements StoredDkimKeys {
   #setError(error: string): void {
     if (error === this.error) return;
     this.error = error;
-    this.#onChange();
+    this.#onChange({ logins: [], domains: [] });
   }
 
   async #load(store: SealedStore): Promise<void> {
@@ -112,11 +118,13 @@ export class ListCache implements StoredDkimKeys {
       (await store.changedFields(version, (await store.state()).version)) === null
     )
       return;
-    this.#logins.apply(logins, changed);
-    this.#domains.apply(domains, changed);
+    const names = {
+      logins: this.#logins.apply(logins, changed),
+      domains: this.#domains.apply(domains, changed),
+    };
     this.#loaded = { from: store, version };
     this.#log.info('Shared lists loaded', { logins: this.logins.size, domains: this.domains.size });
-    this.#onChange();
+    this.#onChange(names);
     void this.#recover(store, recovery);
   }
 

@@ -55,6 +55,8 @@ interface RecordWrite {
 export interface StoredRecord<K extends ListKind> {
   readonly record: OpenedRecord<K>;
   readonly secretId: string;
+  /** The size in the store. */
+  readonly bytes: number;
 }
 
 export interface SealedHashState {
@@ -145,6 +147,7 @@ export class SealedStore {
     return this.#readNames(`${kind}:`, namesIn(kind, fields), (sealed, name) => ({
       record: this.#open(kind, name, sealed),
       secretId: secretIdOf(sealed),
+      bytes: sealed.length,
     }));
   }
 

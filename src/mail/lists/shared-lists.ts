@@ -20,11 +20,12 @@ import { createResolver } from './dns-records.js';
 import { ErasureWatch } from './erasure-watch.js';
 import { FlushMarkers, MARKED_LISTS, type MarkedData } from './flush-markers.js';
 import { FlushWatch } from './flush-watch.js';
-import { LIST_PROBLEM, UNREADABLE_RECORDS, VANISHED_RECORDS } from './followers.js';
+import { LIST_PROBLEM } from './followers.js';
 import { KeyActivation } from './key-activation.js';
-import { ListCache } from './list-cache.js';
+import { type ChangedNames, ListCache } from './list-cache.js';
 import { type FileLogins, MergedLogins } from './merged-logins.js';
 import { proveProfile } from './profile-proof.js';
+import { naming, RecordProblems } from './record-problems.js';
 import { ReportKey } from './report-key.js';
 import { SealedStore } from './sealed-store.js';
 import { Sealer } from './sealing.js';
@@ -64,7 +65,6 @@ export interface DomainMonitor {
   poll(input: MonitorInput): Promise<void>;
 }
 
-const NAMES_SHOWN = 3;
 /** How long a new suppression waits for an unavailable store. */
 const LEARNING_MS = 3_600_000;
 const PROOF_RENEWAL_MS = 3_600_000;
@@ -81,6 +81,7 @@ export class SharedLists implements QueueOrders {
   /** Null without lists.secret. */
   #cache: ListCache | null = null;
   #resolver: DnsResolver | null = null;
+  #problemFinder!: RecordProblems;
   #recordProblems: readonly string[] = [];
   #files!: ListFiles;
   #profile!: ProfilePublisher;
@@ -147,7 +148,13 @@ export class SharedLists implements QueueOrders {
     this.dkim = new DkimKeys(dkimKeys, hashing, this.#cache, this.reportTokens);
     void this.suppressions?.flush();
     this.suppressions = config.suppressionsEnabled ? this.#createGuard(config) : null;
-    this.#onChange();
+    this.#problemFinder = new RecordProblems({
+      logins: this.logins,
+      dkimKeys,
+      canLogIn: files.tls !== null || config.authInsecure,
+    });
+    const { logins, domains } = this.#cache ?? {};
+    this.#onChange({ logins: [...(logins?.keys() ?? [])], domains: [...(domains?.keys() ?? [])] });
   }
 
   /** Call before the node listens, and then once per second. Never rejects. */
@@ -283,7 +290,7 @@ export class SharedLists implements QueueOrders {
       return;
     }
     const sealed = new SealedStore(this.#store, namespace, new Sealer(listSecrets));
-    this.#cache ??= new ListCache(sealed, this.#log, () => this.#onChange());
+    this.#cache ??= new ListCache(sealed, this.#log, (changed) => this.#onChange(changed));
     this.#cache.store = sealed;
   }
 
@@ -298,40 +305,13 @@ export class SharedLists implements QueueOrders {
     });
   }
 
-  #onChange(): void {
+  #onChange(changed: ChangedNames): void {
     const before = this.#recordProblems;
-    this.#recordProblems = this.#cache === null ? [] : this.#findProblems(this.#cache);
+    this.#recordProblems =
+      this.#cache === null ? [] : this.#problemFinder.update(this.#cache, changed);
     for (const what of this.#recordProblems) {
       if (!before.includes(what)) this.#log.warn('Needs attention', { what });
     }
-    if (this.#cache !== null) this.#activation.watch(this.#cache);
+    if (this.#cache !== null) this.#activation.watch(this.#cache, changed.domains);
   }
-
-  #findProblems({ error, logins, domains, vanishedNames }: ListCache): string[] {
-    const { config, tls, dkimKeys } = this.#files;
-    const unreadable = [...logins, ...domains]
-      .filter(([, record]) => record === 'unreadable')
-      .map(([name]) => name);
-    const enabled = [...logins.values()].flatMap((login) =>
-      login === 'unreadable' || login.isDisabled ? [] : login.name,
-    );
-    const overridden = [
-      ...enabled.filter((name) => this.logins.isInFiles(name)),
-      ...new Set(dkimKeys.map(({ domain }) => domain).filter((domain) => domains.has(domain))),
-    ];
-    const lacksTls = enabled.length > 0 && tls === null && !config.authInsecure;
-    return [
-      error && `cannot read logins and domains: ${error}`,
-      naming(UNREADABLE_RECORDS, unreadable),
-      naming(VANISHED_RECORDS, vanishedNames),
-      naming("this node's files take precedence for", overridden),
-      lacksTls ? 'logins need smtp.tls, or smtp.auth.allow_without_tls' : '',
-    ].filter(Boolean);
-  }
-}
-
-function naming(what: string, names: readonly string[]): string {
-  if (names.length === 0) return '';
-  const more = names.length > NAMES_SHOWN ? ` and ${names.length - NAMES_SHOWN} more` : '';
-  return `${what} ${names.slice(0, NAMES_SHOWN).join(', ')}${more}`;
 }

@@ -99,11 +99,22 @@ export class ListSummaries {
   async #names(key: string, query: SummaryQuery): Promise<ListPage<string>> {
     const { find = '', cursor = '', limit = Number.POSITIVE_INFINITY } = query;
     const part = find.trim().toLowerCase();
-    const all = (await this.#store.command('hkeys', key)) as string[];
-    const named = query.name === undefined ? all : all.filter((name) => name === query.name);
-    const matches = named.filter((name) => name > cursor && name.includes(part)).sort();
+    const { names, total } = await this.#candidates(key, query.name);
+    const matches = names.filter((name) => name > cursor && name.includes(part)).sort();
     const items = matches.slice(0, limit);
-    return { total: all.length, items, next: matches.length > limit ? items.at(-1)! : null };
+    return { total, items, next: matches.length > limit ? items.at(-1)! : null };
+  }
+
+  async #candidates(key: string, name?: string): Promise<{ names: string[]; total: number }> {
+    if (name === undefined) {
+      const names = (await this.#store.command('hkeys', key)) as string[];
+      return { names, total: names.length };
+    }
+    const [summary, total] = await Promise.all([
+      this.#store.command('hget', key, name),
+      this.#store.command('hlen', key),
+    ]);
+    return { names: summary === null ? [] : [name], total: Number(total) };
   }
 
   async #read<T>(key: string, names: readonly string[], schema: z.ZodType<T>) {

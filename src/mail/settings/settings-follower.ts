@@ -52,6 +52,8 @@ export class SettingsFollower<R extends Rows> {
   /** Earlier revisions are never used. */
   #earliestAt = 0;
   #rejected: { readonly at: number; readonly problem: string } | null = null;
+  /** The paths of the settings that differ between `own` and `#config`. */
+  #overridden: readonly string[] = [];
   #verdict = { id: '', problem: '' };
   #pendingPoll: Promise<void> | null = null;
   /** False until the program has the shared settings, or knows that there are none. */
@@ -72,7 +74,7 @@ export class SettingsFollower<R extends Rows> {
   reload(own: Values<R>): Values<R> {
     const config = this.#revision === null ? own : this.#options.merge(own, this.#revision.texts);
     this.own = own;
-    this.#config = config;
+    this.#setConfig(config);
     this.#rejected = null;
     return config;
   }
@@ -139,7 +141,7 @@ export class SettingsFollower<R extends Rows> {
     try {
       const config = merge(this.own, revision.texts);
       if (!isDeepStrictEqual(config, this.#config)) use(config);
-      this.#config = config;
+      this.#setConfig(config);
     } catch (error) {
       if (!(error instanceof ConfigError)) throw error;
       const problem = `revision ${revision.number} is invalid here: ${error.problems.join('; ')}`;
@@ -152,15 +154,20 @@ export class SettingsFollower<R extends Rows> {
     log.info('Shared settings applied', { revision: revision.number, shared });
   }
 
+  #setConfig(config: Values<R>): void {
+    const { rows } = this.#options;
+    this.#config = config;
+    this.#overridden = Object.keys(rows)
+      .filter((key) => !isDeepStrictEqual(this.own[key], config[key]))
+      .map((key) => rows[key]!.path);
+  }
+
   /** Returns whether the facts have changed. */
   #report(problem: string): boolean {
-    const { rows, log } = this.#options;
+    const { log } = this.#options;
     const before = this.facts;
-    const overridden = Object.keys(rows)
-      .filter((key) => !isDeepStrictEqual(this.own[key], this.#config[key]))
-      .map((key) => rows[key]!.path);
     const revision = this.#revision && summarizeRevision(this.#revision);
-    this.facts = { revision, overridden, problem, verdict: this.#verdict };
+    this.facts = { revision, overridden: this.#overridden, problem, verdict: this.#verdict };
     if (problem !== '' && problem !== before.problem)
       log.warn('Needs attention', { what: `shared settings: ${problem}` });
     return !isDeepStrictEqual(before, this.facts);

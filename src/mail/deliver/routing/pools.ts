@@ -75,8 +75,9 @@ export const loginPoolKind: Kind<LoginPool> = kind<LoginPool>(
 
 /** An address has one reputation, so the pools that share it must describe it alike. */
 export function poolsProblem(items: readonly PoolAddress[]): string | null {
+  const firstByAddress = new Map<string, PoolAddress>();
   for (const item of items) {
-    const first = items.find(({ address }) => address === item.address)!;
+    const first = firstByAddress.getOrInsert(item.address, item);
     if (first === item) continue;
     if (first.pool === item.pool) return `has ${item.address} twice; expected it once in a pool`;
     if (
