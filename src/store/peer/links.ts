@@ -17,7 +17,6 @@ import {
   unknownHost,
 } from './handshake.js';
 import { encodeHealth, type HealthReport } from './health-codec.js';
-import { LinkOutbox } from './link-outbox.js';
 import { decodeLiveness } from './liveness-codec.js';
 import { LivenessSender } from './liveness-sender.js';
 import { type PeerFault, PeerFaults } from './peer-faults.js';
@@ -28,7 +27,7 @@ import {
   type ForwardedBatch,
   type OutgoingBatch,
 } from './proposal-codec.js';
-import { decodeRaft, type EntryDecoder, type PeerMessage } from './raft-codec.js';
+import { decodeRaft, type EntryDecoder, encodeRaft, type PeerMessage } from './raft-codec.js';
 import { hostOf, PeerRefusals } from './refusals.js';
 
 export interface MemberAddress extends PeerAddress {
@@ -104,9 +103,8 @@ export class PeerLinks {
   /** The last identity that each member sent. */
   readonly #identities = new Map<string, AuthenticatedPeer>();
   /** Frames to each member in this turn, written at once by flush(). */
-  readonly #outbox = new Map<string, LinkOutbox>();
+  readonly #outbox = new Map<string, Buffer[] | null>();
   #hasFrames = false;
-  #hasUrgentFrames = false;
   readonly liveness: LivenessSender;
   readonly #faults: PeerFaults;
   /** Counts and logs refusals, including those that other components report. */
@@ -221,7 +219,7 @@ export class PeerLinks {
 
   /** No entry is queued or being sent on any connection. */
   get isDrained(): boolean {
-    return !this.isWriting && !this.#hasUrgentFrames;
+    return !this.isWriting && !this.#hasFrames;
   }
 
   get buffers(): EntryBuffers {
@@ -240,12 +238,12 @@ export class PeerLinks {
 
   /** Queues a Raft message for this turn. */
   send(message: PeerMessage): void {
-    if (this.#outboxOf(message.to).addMessage(message)) this.#hasUrgentFrames = true;
+    this.#enqueue(message.to, encodeRaft(message));
   }
 
-  /** True if anything other than commit notifications is queued. */
-  get hasUrgentFrames(): boolean {
-    return this.#hasUrgentFrames;
+  /** True if frames wait for `flush`. */
+  get hasFrames(): boolean {
+    return this.#hasFrames;
   }
 
   /** Queues a proposal, unless the member is not connected. */
@@ -267,10 +265,9 @@ export class PeerLinks {
   flush(): void {
     if (!this.#hasFrames) return;
     this.#hasFrames = false;
-    this.#hasUrgentFrames = false;
-    for (const [id, outbox] of this.#outbox) {
-      const frames = outbox.take();
+    for (const [id, frames] of this.#outbox) {
       if (frames === null) continue;
+      this.#outbox.set(id, null);
       const sent = this.#dialers.get(id)?.send(frames) ?? false;
       if (!sent) this.#options.events.onUnreachable(id);
     }
@@ -288,17 +285,12 @@ export class PeerLinks {
     await this.#acceptor.close();
   }
 
+  /** Takes ownership of the array. */
   #enqueue(to: string, frames: Buffer[]): void {
-    this.#hasUrgentFrames = true;
-    this.#outboxOf(to).addFrames(frames);
-  }
-
-  /** The caller must add to the outbox. */
-  #outboxOf(to: string): LinkOutbox {
     this.#hasFrames = true;
-    let outbox = this.#outbox.get(to);
-    if (outbox === undefined) this.#outbox.set(to, (outbox = new LinkOutbox()));
-    return outbox;
+    const queued = this.#outbox.get(to);
+    if (queued) for (const frame of frames) queued.push(frame);
+    else this.#outbox.set(to, frames);
   }
 
   #dial(member: MemberAddress): Dialer {

@@ -16,7 +16,7 @@ import { resign, transferLeadership } from './leadership-transfer.js';
 import { allMembers, isJoint, membershipOf, sameMembership, stepTowards } from './membership.js';
 import type { Message } from './messages.js';
 import { type Ready, Reporter } from './ready.js';
-import { commitNotices } from './replication.js';
+import { commitNotices, replicate } from './replication.js';
 import {
   becomeFollower,
   forgetLeader,
@@ -31,6 +31,7 @@ import type {
   BootState,
   BulkProgress,
   Entry,
+  HeldMessages,
   Membership,
   MembershipRefusal,
   ProposalKind,
@@ -209,6 +210,16 @@ export class RaftCore<B> {
     const progress = state.progress.get(peer);
     if (progress !== undefined) progress.recentlyActive = true;
     else if (state.leader === peer) state.electionElapsed = 0;
+  }
+
+  /** Leader: holds these messages back, until this is changed or sendHeld() is called. */
+  set held(messages: HeldMessages) {
+    this.#state.held = messages;
+  }
+
+  /** Leader: sends the messages that were held so far. */
+  sendHeld(): void {
+    if (this.#state.role === 'leader') replicate(this.#state, 'nothing');
   }
 
   /** Leader: commit notifications to send before a long command blocks the event loop. */

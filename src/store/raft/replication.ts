@@ -9,30 +9,52 @@
 
 import type { Append, AppendResponse } from './messages.js';
 import type { Progress } from './progress.js';
-import { jointIndex } from './quorum.js';
+import { jointIndex, majority } from './quorum.js';
 import type { RaftState } from './state.js';
-import type { Entry } from './types.js';
+import type { Entry, HeldMessages } from './types.js';
 
 const NO_ENTRIES: readonly never[] = [];
+/** A batch of this size gains nothing by waiting. */
+const HELD_BYTES_MAX = 64 * 1024;
 
 /**
  * Sends each peer as many entries as its window allows. A peer that gets none is told the new
  * commit index, unless an announcement has let it commit that far.
  */
-export function replicate<B>(state: RaftState<B>): void {
+export function replicate<B>(state: RaftState<B>, held: HeldMessages = state.held): void {
   const { peers, log } = state;
+  const mayHold = held !== 'nothing' && state.membershipSettled && state.transferee === '';
   for (let i = 0; i < peers.length; i++) {
     const peer = peers[i]!;
+    if (mayHold && isBeyondQuorum(state, peer)) continue;
     if (peer.state === 'probe' && !peer.paused) sendAppend(state, peer);
     while (peer.state === 'replicate' && peer.next <= log.lastIndex && !peer.inflights.full) {
       sendAppend(state, peer);
     }
+    if (mayHold && held === 'entries and notices') continue;
     const known = Math.max(peer.sentCommit, peer.announcedIndex);
     const news = known < Math.min(state.commitIndex, peer.match);
     if (peer.state === 'replicate' && news) {
       sendHeartbeat(state, peer, 0);
     }
   }
+}
+
+/** True if the peer keeps up, and the voters that are ahead of it form a quorum with the leader. */
+function isBeyondQuorum<B>(state: RaftState<B>, peer: Progress): boolean {
+  const { voters, log } = state;
+  if (peer.state !== 'replicate' || peer.next <= log.baseIndex) return false;
+  if (log.bytesBetween(peer.next - 1, log.lastIndex) > HELD_BYTES_MAX) return false;
+  let ahead = 0;
+  for (let i = 0; i < voters.length; i++) {
+    const voter = voters[i]!;
+    if (voter.id === state.id || (voter.state === 'replicate' && isAhead(voter, peer))) ahead++;
+  }
+  return ahead >= majority(voters.length);
+}
+
+function isAhead(one: Progress, other: Progress): boolean {
+  return one.match > other.match || (one.match === other.match && one.id < other.id);
 }
 
 /** With `readRound` 0 the heartbeat only announces the commit index and is not answered. */
@@ -103,9 +125,8 @@ function matchIndexes(members: readonly Progress[]): number[] {
 }
 
 function sendAppend<B>(state: RaftState<B>, peer: Progress): void {
-  const { log, config } = state;
-  const prevIndex = peer.next - 1;
-  const prevTerm = log.termAt(prevIndex);
+  const { log } = state;
+  const prevTerm = log.termAt(peer.next - 1);
   if (prevTerm < 0) {
     requestSnapshot(state, peer);
     return;
@@ -115,22 +136,31 @@ function sendAppend<B>(state: RaftState<B>, peer: Progress): void {
     peer.paused = true;
     return;
   }
+  state.send(takeAppend(state, peer, prevTerm));
+}
+
+/** Builds an append of the peer's next entries, and records that they are sent. */
+function takeAppend<B>(state: RaftState<B>, peer: Progress, prevTerm: number): Append<B> {
+  const { log, config } = state;
+  const prevIndex = peer.next - 1;
   const last = log.lastWithin(peer.next, log.lastIndex, config.appendBytesMax);
-  sendEntries(state, peer, prevIndex, prevTerm, log.slice(peer.next, last));
+  const append = buildAppend(state, peer, prevIndex, prevTerm, log.slice(peer.next, last));
   peer.sentCommit = Math.max(peer.sentCommit, Math.min(state.commitIndex, last));
   peer.sent(last, log.bytesBetween(prevIndex, last));
+  return append;
 }
 
 function sendEmpty<B>(state: RaftState<B>, peer: Progress): void {
   const prevIndex = peer.next - 1;
   const prevTerm = state.log.termAt(prevIndex);
   if (prevTerm < 0) requestSnapshot(state, peer);
-  else sendEntries(state, peer, prevIndex, prevTerm, NO_ENTRIES);
+  else state.send(buildAppend(state, peer, prevIndex, prevTerm, NO_ENTRIES));
 }
 
 /**
- * Builds commit notifications for peers whose acknowledgements are still in flight. The leader
- * sends them before a long command, so that followers apply the command in parallel with it.
+ * Builds commit notifications for peers whose acknowledgements are still in flight, with any held
+ * entries. The leader sends them before a long command, so that followers apply the command in
+ * parallel with it.
  */
 export function commitNotices<B>(state: RaftState<B>): readonly Append<B>[] {
   const { commitIndex, log } = state;
@@ -140,20 +170,14 @@ export function commitNotices<B>(state: RaftState<B>): readonly Append<B>[] {
     const prevTerm = log.termAt(prevIndex);
     // Skip peers that already know the commit index or are still catching up.
     if (peer.state !== 'replicate' || peer.sentCommit >= commitIndex || prevTerm < 0) continue;
+    if (peer.next <= commitIndex && !peer.inflights.full) {
+      notices.push(takeAppend(state, peer, prevTerm));
+      continue;
+    }
     peer.sentCommit = Math.min(commitIndex, prevIndex);
     notices.push(buildAppend(state, peer, prevIndex, prevTerm, NO_ENTRIES));
   }
   return notices;
-}
-
-function sendEntries<B>(
-  state: RaftState<B>,
-  peer: Progress,
-  prevIndex: number,
-  prevTerm: number,
-  entries: readonly Entry<B>[],
-): void {
-  state.send(buildAppend(state, peer, prevIndex, prevTerm, entries));
 }
 
 function buildAppend<B>(

@@ -18,6 +18,7 @@ import type {
   BodyFactory,
   BootState,
   Entry,
+  HeldMessages,
   Membership,
   RaftConfig,
   Role,
@@ -102,6 +103,8 @@ export class RaftState<B> {
   termStart = 0;
   /** Leader: the highest index announced to any follower in this term. */
   highestAnnounced = 0;
+  /** Leader: the messages that wait for the driver, which sets this. */
+  held: HeldMessages = 'nothing';
   /** Leader: the target of a leadership transfer, and the tick at which the transfer times out. */
   transferee = '';
   transferDeadline = 0;

@@ -243,3 +243,6 @@ export type MembershipRefusal =
   | 'leader has not committed in its term yet'
   | 'no voters would remain'
   | 'nothing to change';
+
+/** What a leader holds back: entries for followers beyond the quorum, and commit notifications. */
+export type HeldMessages = 'nothing' | 'entries' | 'entries and notices';

@@ -56,6 +56,7 @@ import { Applier } from './writes/applier.js';
 import { ApplyBackpressure } from './writes/apply-backpressure.js';
 import { DurableStream } from './writes/durable-stream.js';
 import { EntryMaker } from './writes/entry-maker.js';
+import { Thrift } from './writes/thrift.js';
 import { WritePath } from './writes/write-path.js';
 
 /** What the program supplies to a running member. */
@@ -99,6 +100,7 @@ type DataPathParts = Pick<
   GroupParts,
   | 'clocks'
   | 'pacing'
+  | 'thrift'
   | 'writes'
   | 'reads'
   | 'durable'
@@ -190,24 +192,25 @@ export function assemble(options: AssemblyOptions): GroupParts {
   };
 }
 
-function makeReadWritePath(
+function makeWritePath(
   options: AssemblyOptions,
   context: AssemblyContext,
   time: ClusterTime,
   maker: EntryMaker,
-): DataPathParts {
+): Pick<DataPathParts, 'clocks' | 'pacing' | 'subscribers' | 'thrift' | 'writes'> {
   const { opened } = options;
-  const { stable } = opened;
-  const { nodeId, core, machine, store, links, clock, logger, schedule, fatal, health } = context;
-  const origin = originName(nodeId, opened.uuid);
+  const { nodeId, core, machine, links, schedule, health } = context;
   const clocks = createVoterClocks(options, context, time);
   const pacing = new Pacing(context);
+  const subscribers = new SubscriberCounts({ core, links, schedule });
+  const thrift = new Thrift({ ...context, hasRemoteListeners: () => subscribers.hasRemote });
   const writes = new WritePath({
     ...context,
     pacing,
+    thrift,
     batchCostMax: options.limits.batchCostMax,
     fullEntryCost: options.limits.fullEntryCost,
-    origin,
+    origin: originName(nodeId, opened.uuid),
     incarnation: opened.incarnation,
     maker,
     time,
@@ -217,6 +220,20 @@ function makeReadWritePath(
     acceptedConnections: options.acceptedConnections,
   });
   machine.on('longScript', () => writes.absence.noteLongScript());
+  return { clocks, pacing, subscribers, thrift, writes };
+}
+
+function makeReadWritePath(
+  options: AssemblyOptions,
+  context: AssemblyContext,
+  time: ClusterTime,
+  maker: EntryMaker,
+): DataPathParts {
+  const { opened } = options;
+  const { stable } = opened;
+  const { core, machine, store, links, clock, logger, schedule, fatal, health } = context;
+  const writePath = makeWritePath(options, context, time, maker);
+  const { writes, thrift } = writePath;
   const reads = new Reads((id) => core.readIndex(id));
   writes.proposals.onFirstApply = () => reads.becomeCurrent();
   const durable = new DurableStream({
@@ -237,16 +254,18 @@ function makeReadWritePath(
     reads.failAll(NODE_LAGGING);
   };
   return {
+    ...writePath,
     time,
-    clocks,
-    pacing,
-    writes,
     reads,
     durable,
     staleness: new Staleness({ core, machine, clock }),
-    subscribers: new SubscriberCounts({ core, links, schedule }),
     lag: new LagMonitor({ core, machine, clock, logger, schedule, onBehind }),
-    applier: new Applier({ ...context, entries: opened.entryApplier, sink: writes.proposals }),
+    applier: new Applier({
+      ...context,
+      thrift,
+      entries: opened.entryApplier,
+      sink: writes.proposals,
+    }),
     backpressure: new ApplyBackpressure(core, links, options.limits.unappliedBytesMax),
     integrity: new Integrity({
       ...context,
@@ -280,7 +299,7 @@ function makeAdministration(
   options: AssemblyOptions,
   context: AssemblyContext,
   { members, capacities, changes }: MembershipParts,
-  { writes, diskMonitor, time }: DataPathParts,
+  { writes, thrift, diskMonitor, time }: DataPathParts,
 ): Pick<GroupParts, 'administration' | 'applicants' | 'ownCluster' | 'formation' | 'leadership'> {
   const { settled, peerCheck, reset } = options;
   const { nodeId, core, clock, logger } = context;
@@ -299,6 +318,7 @@ function makeAdministration(
     changes,
     leadership,
     time,
+    onAwaitApplied: () => thrift.noteFollowerUse(),
     newUuid: () => options.platform.entropy.uuid(),
   });
   const known = settled.members;

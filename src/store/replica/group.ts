@@ -37,7 +37,7 @@ export interface PendingWrite extends WriteBytes {
   readonly patient?: boolean;
   /** If true, the write never times out, so its outcome is known unless this node fails. */
   readonly isPersistent?: boolean;
-  /** True if applying the write takes negligible time, regardless of the data. */
+  /** True if the write is expected to take negligible time to apply, regardless of the data. */
   readonly isQuick?: boolean;
   /** The time to apply a small write of this kind, in script calls. Default: 0, like a SET */
   readonly cost?: number;

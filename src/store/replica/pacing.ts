@@ -30,17 +30,10 @@ const READS_IN_FLIGHT_MAX = 64;
 const UNAPPLIED_BYTES_MAX = 16 * 2 ** 20;
 /** A healthy disk finishes within this time of the quorum's. */
 const OWN_DISK_MS_MAX = 5;
-const NOTICE_MS_MAX = 1;
-/** A waiting write is in one of this many next entries. */
-const EXPEDITED_ENTRIES = 4;
-/** Applying this many bytes of cheap writes takes about as long as a sync. */
-const CHEAP_ENTRY_BYTES = 16 * 1024;
 
 export class Pacing {
   /** The network round trip to the nearest quorum. */
   roundTripMs = 0;
-  /** True while commit notifications wait for the next entry. A turn will then follow. */
-  isHoldingNotices = false;
   readonly #context: Pick<GroupContext, 'core' | 'clock' | 'schedule' | 'store'>;
   readonly #writes = new Gathering();
   readonly #reads = new Gathering();
@@ -51,9 +44,6 @@ export class Pacing {
   #idleMs = 0;
   #lastEntryAt = 0;
   #diskBehindSince: number | null = null;
-  #committedAt: number | null = null;
-  /** Followers must learn of the commits up to this index at once. */
-  #urgentIndex = 0;
   #timer: Timer | null = null;
 
   constructor(context: Pick<GroupContext, 'core' | 'clock' | 'schedule' | 'store'>) {
@@ -99,13 +89,10 @@ export class Pacing {
     return this.#gathers(this.#writes, waitingBytes, now);
   }
 
-  noteEntry(writes: number, bytes: number, now: number): void {
-    if (bytes > CHEAP_ENTRY_BYTES) this.expediteNotices();
+  noteEntry(writes: number, now: number): void {
     this.#writes.close(writes);
     this.#spend(ENTRY_COST_MS);
     this.#lastEntryAt = now;
-    this.#committedAt = null;
-    this.isHoldingNotices = false;
   }
 
   /** The last entry shares the sync and the messages of its predecessor, so both count as one. */
@@ -114,30 +101,11 @@ export class Pacing {
     const previous = this.#continuations.at(this.#continuations.length - 1) ?? 0;
     assert(lastIndex > previous, 'continuations do not outlive their term');
     this.#continuations.push(lastIndex);
-    if (this.#urgentIndex >= lastIndex - 1) this.#urgentIndex++;
   }
 
   /** Call when the role changes, because the next leader may replace the entries. */
   forgetContinuations(): void {
     this.#continuations = new RingBuffer();
-  }
-
-  /** Call if a follower waits for the next commit, or will need long to apply it. */
-  expediteNotices(): void {
-    this.#urgentIndex = this.#context.core.lastIndex + EXPEDITED_ENTRIES;
-    this.isHoldingNotices = false;
-  }
-
-  /** Call in each turn. A busy leader lets its next entry carry the commit index. */
-  holdsNotices(now: number, hasRemoteListeners: boolean): boolean {
-    const { role, commitIndex, lastIndex, isAlone } = this.#context.core;
-    this.isHoldingNotices = false;
-    if (role !== 'leader' || isAlone || commitIndex < lastIndex) return false;
-    if (hasRemoteListeners || commitIndex <= this.#urgentIndex || this.#spareMs > 0) return false;
-    this.#committedAt ??= now;
-    this.isHoldingNotices = now - this.#committedAt < NOTICE_MS_MAX;
-    if (this.isHoldingNotices) this.#retrySoon();
-    return this.isHoldingNotices;
   }
 
   stop(): void {

@@ -73,7 +73,7 @@ export class PeerPort implements LinkEvents {
     replica.updateLeaseClock();
     replica.silentTicks = 0;
     core.step(message);
-    if (message.type === 'readIndex') running.pacing.expediteNotices();
+    if (message.type === 'readIndex') running.thrift.noteFollowerUse();
     const isForReads =
       message.type === 'readIndex' || (message.type === 'heartbeat' && message.readRound > 0);
     const isKeepAlive = message.type === 'heartbeatResponse' && !running.reads.isPending;

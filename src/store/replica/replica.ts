@@ -50,6 +50,7 @@ import type { VoterClocks } from './voter-clocks.js';
 import type { Applier } from './writes/applier.js';
 import type { ApplyBackpressure } from './writes/apply-backpressure.js';
 import type { DurableStream } from './writes/durable-stream.js';
+import type { Thrift } from './writes/thrift.js';
 import type { WritePath } from './writes/write-path.js';
 
 /** The replica's dependencies; see assemble.ts. */
@@ -70,6 +71,7 @@ export interface ReplicaParts extends GroupContext {
   readonly time: ClusterTime;
   readonly clocks: VoterClocks;
   readonly pacing: Pacing;
+  readonly thrift: Thrift;
   readonly writes: WritePath;
   readonly reads: Reads;
   readonly durable: DurableStream;
@@ -208,7 +210,7 @@ export class Replica {
     this.#inTurn = true;
     try {
       this.#processReady();
-      if (this.#links.hasUrgentFrames || !this.#pacing.isHoldingNotices) this.#links.flush();
+      this.#links.flush();
       this.#inTurn = false;
       if (this.#core.commitIndex > this.#machine.appliedIndex) this.schedule();
       this.timers.endTurn();
@@ -249,8 +251,7 @@ export class Replica {
       this.#parts.backpressure.release();
       this.#transfer.dropUnwanted();
       this.#parts.subscribers.flush();
-      const holdsNotices = this.#pacing.holdsNotices(now, this.#parts.subscribers.hasRemote);
-      if (this.#links.hasUrgentFrames || !holdsNotices) this.#links.flush();
+      this.#links.flush();
       this.#members.updateLinks();
       assert(!this.#core.hasRoleChange, 'a role change is handled before entries are applied');
       this.#applyCommitted();
@@ -396,7 +397,7 @@ export class Replica {
     this.#reads.applied(applied);
     this.#parts.administration.appliedQueries.applied();
     this.#snapshotIfDue();
-    if (applied > before + 1 || this.#needsTurn || this.#links.hasUrgentFrames) this.schedule();
+    if (applied > before + 1 || this.#needsTurn || this.#links.hasFrames) this.schedule();
   }
 
   /** False if a turn would only execute the core's output, or do what can wait for a poll. */

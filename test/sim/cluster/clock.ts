@@ -35,6 +35,8 @@ export class SimClock implements Clock {
   #skew = 0;
   #skewedAt = -1;
   #last = 0;
+  /** Microseconds that have passed outside of readings, which stand for the process's work. */
+  #idle = 0;
 
   constructor(events: Events, actor: Actor, faults: ClockFaults) {
     this.#events = events;
@@ -49,6 +51,11 @@ export class SimClock implements Clock {
 
   monotonic(): number {
     return this.#read() / 1000;
+  }
+
+  idle(): number {
+    this.#read();
+    return this.#idle / 1000;
   }
 
   after(ms: number, run: () => void): Timer {
@@ -77,6 +84,7 @@ export class SimClock implements Clock {
       this.#skew = 0;
     }
     this.#skew += this.#faults.readingCost;
+    this.#idle += Math.max(0, now / this.#faults.rate - this.#last);
     this.#last = Math.max(this.#last, now / this.#faults.rate + this.#skew);
     return this.#last;
   }

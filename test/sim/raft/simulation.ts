@@ -32,6 +32,15 @@ export interface Outcome {
   readonly trace: number;
 }
 
+/** After a proposal of one of the smallest sizes, the leader holds messages until its next tick. */
+const HELD_BY_SIZE = [
+  'nothing',
+  'entries',
+  'entries',
+  'entries and notices',
+  'entries and notices',
+] as const;
+
 export class Simulation implements World {
   readonly options: Options;
   readonly checker: Checker;
@@ -152,7 +161,11 @@ export class Simulation implements World {
     const drift = this.faultRng.below(3) - 1;
     const tick = (): void => {
       this.at(TICK + (this.#order % 8 === 0 ? drift : 0), tick);
-      if (node.pausedUntil <= this.now) node.act((core) => core.tick());
+      if (node.pausedUntil > this.now) return;
+      node.act((core) => {
+        core.held = 'nothing';
+        core.tick();
+      });
     };
     this.at(1 + this.faultRng.below(TICK), tick);
   }
@@ -194,6 +207,7 @@ export class Simulation implements World {
     const size = 1 + this.#clientRng.below(20);
     const count = 1 + this.#clientRng.below(3);
     node?.act((core) => {
+      core.held = HELD_BY_SIZE[size] ?? 'nothing';
       for (let i = 0; i < count; i++) {
         const entry = core.propose('batch', size, () => this.nextBody());
         const writer = this.nodes[this.#clientRng.below(this.nodes.length)]!;

@@ -69,6 +69,7 @@ export interface AdministrationParts
   readonly leadership: Leadership;
   readonly capacities: Capacities;
   readonly changes: LeaderChanges;
+  readonly onAwaitApplied: () => void;
 }
 
 const COMMIT_WAIT_MS = 15_000;
@@ -227,6 +228,7 @@ export class Administration {
     this.reports = new MemberReports({
       ...asking,
       others: () => allMembers(core.membership).filter((id) => id !== nodeId && links.isUp(id)),
+      onAwaitApplied: parts.onAwaitApplied,
     });
     this.appliedQueries = new AppliedQueries(parts.machine, clock);
     this.#recovery = new Recovery(parts, this.reports);

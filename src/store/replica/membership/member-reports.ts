@@ -13,6 +13,8 @@ export interface MemberReportsParts {
   readonly newId: () => number;
   readonly send: (to: string, request: AdminRequest) => void;
   readonly clock: Clock;
+  /** Called when a client begins to wait until another member has applied an entry. */
+  readonly onAwaitApplied: () => void;
 }
 
 /** The admin request `report TOPIC`. Every member answers it, not only the leader. */
@@ -43,6 +45,7 @@ export class MemberReports implements Reports {
   }
 
   async awaitApplied(id: string, index: number): Promise<number | null> {
+    this.#parts.onAwaitApplied();
     const response = await this.askMember(id, APPLIED_REPORT + index, 2 * APPLIED_HOLD_MS);
     const applied = response?.outcome === 'done' ? Number(response.text) : Number.NaN;
     return Number.isSafeInteger(applied) ? applied : null;

@@ -5,6 +5,7 @@ import { assert } from '../../../base/assert.js';
 import { DISCARD_RESULTS, type ResultSink } from '../../machine/machine.js';
 import type { GroupContext } from '../group-context.js';
 import type { EntryApplier } from './entry-applier.js';
+import type { Thrift } from './thrift.js';
 
 /** Bytes of entries taken from the core at a time. */
 const FETCH_BYTES = 4 * 2 ** 20;
@@ -17,6 +18,7 @@ const SAVED_BYTES_MIN = 64 * 2 ** 20;
 export interface ApplierParts extends Pick<GroupContext, 'core' | 'machine' | 'clock'> {
   readonly entries: EntryApplier;
   readonly sink: ResultSink;
+  readonly thrift: Pick<Thrift, 'noteApplyTime'>;
 }
 
 export class Applier {
@@ -53,7 +55,9 @@ export class Applier {
     const { core, machine, clock, sink, entries: applier } = this.#parts;
     if (machine.appliedIndex >= core.commitIndex) return true;
     assert(!core.quarantined, 'nothing is applied to quarantined data');
-    const deadline = clock.monotonic() + SLICE_MS;
+    const startedAt = clock.monotonic();
+    const deadline = startedAt + SLICE_MS;
+    let now = startedAt;
     while (machine.appliedIndex < core.commitIndex && !this.isBlocked) {
       if (this.#waitsForSnapshot) return false;
       const entries = core.entriesFrom(machine.appliedIndex + 1, FETCH_BYTES);
@@ -64,10 +68,12 @@ export class Applier {
         applier.apply(entry.body, entry.index > this.#replayEnd ? sink : DISCARD_RESULTS);
         assert(machine.appliedIndex === entry.index, 'an entry and its record have the same index');
         if (entry.kind === 'checkpoint') this.onCheckpoint(entry.index);
-        if (clock.monotonic() > deadline || this.isBlocked || this.#waitsForSnapshot) break;
+        now = clock.monotonic();
+        if (now > deadline || this.isBlocked || this.#waitsForSnapshot) break;
       }
       core.applied(machine.appliedIndex);
-      if (clock.monotonic() > deadline) break;
+      this.#parts.thrift.noteApplyTime(now - startedAt);
+      if (now > deadline) break;
     }
     return machine.appliedIndex >= core.commitIndex;
   }

@@ -32,6 +32,7 @@ import { ExpiryTicker } from './expiry-ticker.js';
 import { ForwardedWrites } from './forwarded.js';
 import { type ProposalBatch, Proposals } from './proposals.js';
 import { ENTRY_BYTES_MAX, type EntryContent, Sequencer } from './sequencer.js';
+import type { Thrift } from './thrift.js';
 
 export interface WritePathParts
   extends GroupContext,
@@ -43,6 +44,7 @@ export interface WritePathParts
   readonly time: ClusterTime;
   readonly clocks: VoterClocks;
   readonly pacing: Pacing;
+  readonly thrift: Thrift;
   readonly batchCostMax: number;
   readonly fullEntryCost: number;
 }
@@ -66,6 +68,7 @@ export class WritePath {
   readonly #core: RaftCore<LoggedRecord>;
   readonly #machine: Machine;
   readonly #pacing: Pacing;
+  readonly #thrift: Thrift;
   readonly #sequencer: Sequencer;
   readonly #expiryTicker: ExpiryTicker;
   readonly #forwarded: ForwardedWrites;
@@ -101,6 +104,7 @@ export class WritePath {
       },
     });
     this.#pacing = parts.pacing;
+    this.#thrift = parts.thrift;
     this.#forwarded = new ForwardedWrites(parts.nodeId);
     this.#expiryTicker = new ExpiryTicker(parts.clock, parts.time, () => this.proposeEmpty('tick'));
   }
@@ -108,7 +112,7 @@ export class WritePath {
   /** Queues a client's write. The caller schedules a turn. */
   add(write: PendingWrite): void {
     this.timer.queued();
-    if (write.isQuick !== true) this.#pacing.expediteNotices();
+    if (write.isQuick !== true) this.#thrift.expediteNotices();
     this.proposals.add(write, this.#lastPollAt);
   }
 
@@ -178,8 +182,10 @@ export class WritePath {
       writes += next.writes;
       bytes += next.bytes;
     }
-    if (entries > 0) this.#pacing.noteEntry(writes, bytes, now);
-    return entries > 0;
+    if (entries === 0) return false;
+    this.#pacing.noteEntry(writes, now);
+    this.#thrift.noteEntries(bytes, now);
+    return true;
   }
 
   /** Returns false if the core refuses the entry. */
@@ -238,7 +244,7 @@ export class WritePath {
       return;
     }
     this.timer.queued();
-    this.#pacing.expediteNotices();
+    this.#thrift.noteFollowerUse();
     const { incarnation, runs, payload } = proposal;
     const node = originName(from, links.identityOf(from)?.uuid ?? '');
     const bytes = payload.length;
@@ -361,6 +367,7 @@ export class WritePath {
   }
 
   stop(): void {
+    this.#thrift.stop();
     this.#expiryTicker.stop();
   }
 

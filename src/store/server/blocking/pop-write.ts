@@ -8,6 +8,7 @@ import type { KeyWaiter } from './waiter.js';
 export class PopWrite extends InternalWrite {
   /** Each reply goes to another socket. */
   readonly cost = 1;
+  readonly isQuick = true;
   readonly #server: Server;
   readonly #waiter: KeyWaiter;
 

@@ -77,7 +77,7 @@ it.each([
     const commitsEntry = toSlower.some(
       (message) => message.type === 'append' && message.commitIndex === core.commitIndex,
     );
-    notified.push(commitsEntry && !links.hasUrgentFrames);
+    notified.push(commitsEntry && !links.hasFrames);
   });
   await leader.client.call(name, ...args);
   expect(notified).toEqual([true]);

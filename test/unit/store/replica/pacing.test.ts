@@ -38,12 +38,12 @@ function sleep(ms: number): void {
 }
 
 function workWithoutSleep(writesPerEntry = 1): void {
-  for (let i = 0; i < 50; i++) pacing.noteEntry(writesPerEntry, 100, node.now++);
+  for (let i = 0; i < 50; i++) pacing.noteEntry(writesPerEntry, node.now++);
 }
 
 function appendAndSync(): void {
   core.durableIndex = ++core.lastIndex;
-  pacing.noteEntry(1, 100, node.now);
+  pacing.noteEntry(1, node.now);
 }
 
 it('counts entries that were appended together as one in flight', () => {
@@ -119,21 +119,4 @@ it('bounds what is in flight to a silent quorum', () => {
   core.uncommittedBytes = 16 * MB;
   expect(pacing.admitsEntry(MB, node.now)).toBe(false);
   expect(pacing.sendsReads(1, 64, node.now)).toBe(false);
-});
-
-describe('a commit notification', () => {
-  it('waits for the next entry only on a busy leader, and only briefly', () => {
-    expect(pacing.holdsNotices(node.now, false)).toBe(false);
-    workWithoutSleep();
-    expect([0, 1].map((ms) => pacing.holdsNotices(node.now + ms, false))).toEqual([true, false]);
-    node.timer();
-    expect(node.turns).toBe(1);
-  });
-
-  it('never waits if a client of a follower does', () => {
-    workWithoutSleep();
-    expect(pacing.holdsNotices(node.now, true)).toBe(false);
-    pacing.expediteNotices();
-    expect(pacing.holdsNotices(node.now, false)).toBe(false);
-  });
 });

@@ -35,7 +35,7 @@ export class CommandEntry {
   /** True for Redis write commands and for scripts that may write. */
   readonly writes: boolean;
   readonly fast: boolean;
-  /** True for constant-time commands, including some that Redis does not flag as fast (SET). */
+  /** True for constant-time commands and pops, and for scripts, which report a long run. */
   readonly isQuick: boolean;
   readonly skipSlowlog: boolean;
   /** True for EVAL, FCALL and their variants. */
@@ -88,10 +88,11 @@ export class CommandEntry {
     this.mayWrite = logged;
     this.writes = has('write') || (logged && has('skip_monitor'));
     this.fast = has('fast');
-    this.isQuick = server === null && (this.fast || command.complexity === 'O(1)');
     this.skipSlowlog = has('skip_slowlog');
     this.runsScript = has('skip_monitor');
     this.isPop = command.pops || (logged && has('blocking'));
+    const isCheap = this.fast || this.runsScript || this.isPop || command.complexity === 'O(1)';
+    this.isQuick = server === null && isCheap;
     this.mayOnlyRead = this.runsScript || command.pops || command.condition !== null;
     this.mayBeAudited = command.audited || this.runsScript || this.route === 'exec';
     this.changesFunctions = server === null && command.changesCommon;

@@ -22,6 +22,7 @@ it('stops when the old values exceed the capacity, and resumes after the snapsho
     core,
     machine,
     entries: { apply: writeNext },
+    thrift: { noteApplyTime: () => {} },
     sink: { beforeApply: () => {}, applied: () => {} },
     clock: { monotonic: () => 0 },
   } as unknown as ApplierParts);

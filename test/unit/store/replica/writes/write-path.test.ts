@@ -7,6 +7,7 @@ import { EntryBuffers } from '../../../../../src/store/peer/entry-buffers.js';
 import { encodeNack, NackReason } from '../../../../../src/store/peer/proposal-codec.js';
 import type { PendingWrite } from '../../../../../src/store/replica/group.js';
 import { Pacing } from '../../../../../src/store/replica/pacing.js';
+import { Thrift } from '../../../../../src/store/replica/writes/thrift.js';
 import {
   WritePath,
   type WritePathParts,
@@ -17,7 +18,8 @@ const UNUSED = { firstIndex: 6, appliedIndex: 5, isDrained: true, turns: 2 };
 
 function createWritePath(fakes: object): WritePath {
   const parts = fakes as WritePathParts;
-  return new WritePath({ ...parts, pacing: new Pacing(parts) });
+  const thrift = new Thrift({ ...parts, hasRemoteListeners: () => false });
+  return new WritePath({ ...parts, pacing: new Pacing(parts), thrift });
 }
 
 test.each([
