@@ -17,6 +17,11 @@ const BACKSLASH = 92;
 
 const STARS_MAX = 1000;
 
+/** The pattern that matches exactly `text`. */
+export function escapeGlob(text: string): string {
+  return text.replace(/[\\*?[\]]/g, '\\$&');
+}
+
 /** Whether all of `text` matches. `ignoreCase` applies to ASCII letters only. */
 export function globMatches(pattern: string, text: string, ignoreCase = false): boolean {
   if (text.length === 0) return pattern.length === 0;

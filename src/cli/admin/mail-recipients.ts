@@ -1,6 +1,7 @@
 // `smtp forget-recipients`: clears the cache of recipient verification for all mail nodes.
 
 import { Cluster } from 'ioredis';
+import { escapeGlob } from '../../base/glob.js';
 import { pluralize } from '../../base/quantities.js';
 import { domainOf, parseDomainEntry } from '../../mail/address/domains.js';
 import { mailKeys } from '../../mail/keys.js';
@@ -35,7 +36,7 @@ async function clearShardCache(
   isSelected: (address: string) => boolean,
 ): Promise<Answer> {
   const store = await session.storeConnection();
-  const pattern = `${prefix.replace(/[\\*?[\]]/g, '\\$&')}*`;
+  const pattern = `${escapeGlob(prefix)}*`;
   // In a Redis Cluster, each primary is scanned.
   const shards = await store.run('scan', async (client) =>
     client instanceof Cluster ? client.nodes('master') : [client],

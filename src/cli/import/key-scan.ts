@@ -1,5 +1,6 @@
 // Lists the keys of a part with SCAN, on either server.
 
+import { escapeGlob } from '../../base/glob.js';
 import type { CommandWords } from '../admin/node-client.js';
 
 /** Yields pages of keys. No prefixes stand for all keys. `ask` must return binary replies. */
@@ -20,5 +21,5 @@ export async function* scanKeys(
 }
 
 function matchOption(prefix: string): CommandWords {
-  return ['MATCH', Buffer.from(`${prefix.replace(/[*?[\]\\]/g, '\\$&')}*`, 'latin1')];
+  return ['MATCH', Buffer.from(`${escapeGlob(prefix)}*`, 'latin1')];
 }

@@ -3,6 +3,7 @@
 
 import { hash } from 'node:crypto';
 import ipaddr from 'ipaddr.js';
+import { escapeGlob } from '../../base/glob.js';
 import { canonicalIp, clientNetwork } from '../../base/ip-address.js';
 import { script } from '../jobs/lua.js';
 import type { JobStore } from '../jobs/store.js';
@@ -81,7 +82,7 @@ export async function scannedCounters(
 ): Promise<StoredCounter[]> {
   const ids = new Set<string>();
   const digests = digestsOf(subject);
-  const pattern = `${prefix.replace(/[\\*?[]/g, '\\$&')}*`;
+  const pattern = `${escapeGlob(prefix)}*`;
   let cursor = '0';
   for (let call = 0; call < SCAN_CALLS_MAX && (call === 0 || cursor !== '0'); call++) {
     const args = [cursor, 'MATCH', pattern, 'COUNT', SCAN_COUNT];

@@ -2,7 +2,7 @@
 // Redis.
 
 import { describe, expect, it } from 'vitest';
-import { GlobPattern, globMatches } from '../../../src/base/glob.js';
+import { escapeGlob, GlobPattern, globMatches } from '../../../src/base/glob.js';
 import { Rng } from '../../../src/base/rng.js';
 
 const CASES: readonly [pattern: string, text: string, matches: boolean][] = [
@@ -64,4 +64,14 @@ it('GlobPattern agrees with globMatches, for strings and for bytes', () => {
       expected,
     ]);
   }
+});
+
+it.each([
+  ['App\\Models\\', 'AppModels\\'],
+  ['a*', 'ab'],
+  ['a?', 'ab'],
+  ['a[b]', 'ab'],
+])('escapes %s, so that it matches itself and not %s', (text, other) => {
+  const pattern = escapeGlob(text);
+  expect([globMatches(pattern, text), globMatches(pattern, other)]).toEqual([true, false]);
 });
