@@ -18,7 +18,7 @@ import { type ClientLink, isText } from './client-link.js';
 import type { AcceptedMessage, MessageData } from './intake.js';
 import { type NamedLogin, type ProxiedClient, ProxiedSession } from './proxied-session.js';
 import type { Reception } from './reception.js';
-import { loggedClient, logRefusal, type RefusedCommand } from './refusal-log.js';
+import { loggedClient, RefusalLog, type RefusedCommand } from './refusal-log.js';
 import type { SessionListing } from './sessions.js';
 import { answerProbe, probeTokenIn, UNKNOWN_TEST } from './test-probe.js';
 import { InboundTransaction, type TransactionOwner } from './transaction.js';
@@ -48,6 +48,7 @@ export class MessageReplacedError extends Error {
 export class InboundSession implements TransactionOwner {
   readonly #reception: Reception;
   readonly link: ClientLink;
+  readonly #refusals: RefusalLog;
   readonly #charge = new ConnectionCharge();
   #proxied: ProxiedSession | null = null;
   /** The entry in the cluster's list of sessions; null until the client is admitted. */
@@ -66,6 +67,7 @@ export class InboundSession implements TransactionOwner {
   constructor(reception: Reception, link: ClientLink) {
     this.#reception = reception;
     this.link = link;
+    this.#refusals = new RefusalLog(reception, link);
   }
 
   get isClosed(): boolean {
@@ -318,7 +320,7 @@ export class InboundSession implements TransactionOwner {
   /** The link reports every refusal that it sends. This logs those that the link made itself. */
   noteRefusal(command: RefusedCommand, code: number, text: string): void {
     if (this.#isRefusalLogged) this.#isRefusalLogged = false;
-    else logRefusal(this.#reception, this.link, command, code, text);
+    else this.#refusals.add(command, code, text);
   }
 
   #beginTransaction(): InboundTransaction {
@@ -334,7 +336,7 @@ export class InboundSession implements TransactionOwner {
   }
 
   #refuse(verb: string, reply: SmtpReply, address = ''): SmtpReply {
-    logRefusal(this.#reception, this.link, { verb, address }, reply.responseCode, reply.message);
+    this.#refusals.add({ verb, address }, reply.responseCode, reply.message);
     return this.#countRefusal(reply);
   }
 

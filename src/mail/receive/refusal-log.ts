@@ -1,5 +1,6 @@
 // Writes a refused command to the mail log, and to the history if the client is one of our own.
 
+import type { SMTPServerEnvelope } from 'smtp-server';
 import { canonicalIp } from '../../base/ip-address.js';
 import { enhancedCode } from '../smtp-reply.js';
 import { type LoggedClient, type LoggedRefusal, logRefused } from '../telemetry/mail-log.js';
@@ -17,34 +18,53 @@ export function loggedClient({ address, name }: ClientLink): LoggedClient {
   return { client: canonicalIp(address), name };
 }
 
-export function logRefusal(
-  reception: Reception,
-  link: ClientLink,
-  { verb, address }: RefusedCommand,
-  code: number,
-  text: string,
-): void {
-  const { log, admission } = reception.options;
-  const { envelope, user } = link;
-  const refusal = {
-    ...loggedClient(link),
-    verb,
-    code,
-    text,
-    from: verb === 'MAIL' ? address : senderOf(envelope),
-    to: verb === 'RCPT' ? [address].filter(Boolean) : envelope.rcptTo.map((one) => one.address),
-    protocol: link.protocol,
-    helo: link.helo,
-    user,
-  };
-  logRefused(log, refusal);
-  if (admission.isOwn({ client: link.address, user })) addToHistory(reception, refusal);
+/** The refusals of one session. */
+export class RefusalLog {
+  readonly #reception: Reception;
+  readonly #link: ClientLink;
+  /** The latest refusal of a sender. It is outdated once the link has another envelope. */
+  #refusedSender: { envelope: SMTPServerEnvelope; refusal: LoggedRefusal } | null = null;
+
+  constructor(reception: Reception, link: ClientLink) {
+    this.#reception = reception;
+    this.#link = link;
+  }
+
+  add({ verb, address }: RefusedCommand, code: number, text: string): void {
+    const { log, admission } = this.#reception.options;
+    const link = this.#link;
+    const { envelope, user } = link;
+    const refusal = {
+      ...loggedClient(link),
+      verb,
+      code,
+      text,
+      from: verb === 'MAIL' ? address : senderOf(envelope),
+      to: verb === 'RCPT' ? [address].filter(Boolean) : envelope.rcptTo.map((one) => one.address),
+      protocol: link.protocol,
+      helo: link.helo,
+      user,
+    };
+    logRefused(log, refusal);
+    if (verb === 'MAIL' && !envelope.mailFrom) this.#refusedSender = { envelope, refusal };
+    if (admission.isOwn({ client: link.address, user }))
+      addToHistory(this.#reception, this.#causeOf(refusal));
+  }
+
+  /** A client that pipelines names its recipients before it reads that its sender was refused. */
+  #causeOf(refusal: LoggedRefusal): LoggedRefusal {
+    const sender = this.#refusedSender;
+    if (refusal.verb !== 'RCPT' || sender?.envelope !== this.#link.envelope) return refusal;
+    return { ...sender.refusal, to: refusal.to };
+  }
 }
 
 function addToHistory(reception: Reception, refusal: LoggedRefusal): void {
   const { verb, code, text, from, to, client, user } = refusal;
   // Failed logins concern no message, and health checks keep reaching a node in maintenance.
   if (verb === 'AUTH' || (verb === 'CONNECT' && reception.draining)) return;
+  // A pipelined DATA fails only because of the refusals before it.
+  if (verb === 'DATA' && to.length === 0) return;
   const { history, config } = reception.options;
   const events = (to.length === 0 ? [''] : to).map((recipient) => ({
     type: 'refused' as const,

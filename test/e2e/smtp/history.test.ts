@@ -18,7 +18,7 @@ import { temporaryDirectory } from '../../harness/temporary-directory.js';
 import { eventually } from '../../harness/waiting.js';
 import { WebhookReceiver } from '../../harness/webhook-receiver.js';
 import { at } from '../../integration/cli/run-cli.js';
-import { queueIdOf, sendOne } from './client.js';
+import { queueIdOf, SmtpClient, sendOne } from './client.js';
 import { type LogLine, perClientLimit, recordingLogger, startNode, testYaml } from './node.js';
 import { HANG_UP, Provider } from './provider.js';
 import { emptyStore, removeStore, urlOf } from './store.js';
@@ -217,6 +217,30 @@ it('records the refusals of relay clients only', async () => {
   const reply = (await sendOne(node.smtpPort)).trim();
   const { recipients } = await found('--outcome', 'refused', '--from', 'sender@example.org');
   expect(recipients[0]!.events).toMatchObject([{ reply, client: '127.0.0.1' }]);
+});
+
+it('records the refusal of a sender under the recipients that were pipelined behind it', async () => {
+  const node = await start();
+  const client = SmtpClient.open(node.smtpPort);
+  onTestFinished(() => client.end());
+  await client.reply();
+  await client.say('EHLO client.test');
+  const mail = 'MAIL FROM:<ann@example.org>';
+  const [reply] = await client.pipeline([`${mail} SIZE=99999999999`, 'RCPT TO:<a@b.test>', 'DATA']);
+  await client.pipeline(['RSET', 'RCPT TO:<early@b.test>']);
+  await client.pipeline([`${mail} SIZE=99999999999`, mail, mail, 'RCPT TO:<odd@b.test> NOTIFY=X']);
+  await found('--to', 'odd@b.test');
+  const { messages } = (await http(store, 'GET', '/v1/mail/history')).body as HistoryPage;
+  const events = messages.flatMap(({ recipients }) => recipients[0]!.events).reverse();
+  expect(events.map(({ from, to, reply }) => `${from} ${to} ${reply?.slice(0, 3)}`)).toEqual([
+    'ann@example.org  552',
+    'ann@example.org a@b.test 552',
+    ' early@b.test 503',
+    'ann@example.org  552',
+    'ann@example.org  503',
+    'ann@example.org odd@b.test 501',
+  ]);
+  expect(reply).toContain(events[1]!.reply!.slice(4));
 });
 
 it('records the TLS version of a delivery, and logs both handshakes', async () => {
