@@ -76,9 +76,9 @@ export function conditionsOf(query: HistoryQuery): TermConditions {
   return conditions;
 }
 
-/** A word without a dot, such as `bob`, is a domain or a local part. */
+/** A word without an @, such as `bob.smith`, is a domain or a local part. */
 function withLocalPart(term: string): string[] {
-  return /^(?:to|from):[^@.]+$/.test(term) ? [term, `${term}@`] : [term];
+  return /^(?:to|from):[^@]+$/.test(term) ? [term, `${term}@`] : [term];
 }
 
 /** The events that can lead to an outcome. */

@@ -327,6 +327,13 @@ for (const { name, start, isMissing } of STORES) {
       expect(await find({ to: 'User7@' })).toEqual(ofUser7);
     });
 
+    it('finds a local part with a dot, with or without its @', async () => {
+      const carol = { ...eventOf('delivered', 0), to: 'Carol.Smith+news@example.org' };
+      await write([carol, eventOf('delivered', 1)]);
+      for (const to of ['carol.smith+news', 'carol.smith+news@', 'example.org'])
+        expect(await find({ to })).toEqual(['m0']);
+    });
+
     it('keeps a message on its page when it gets a new event between pages', async () => {
       await write(eventsOf('accepted', 2));
       const { next } = await control.history.search({}, 1);
