@@ -38,6 +38,8 @@ export interface ValueText {
   readonly omitted_bytes: number;
   /** Set on a truncated element. With this parameter, the route pages through the element. */
   readonly element?: string;
+  /** Set on the name of a hash field that has its own expiry. Unix time in ms. */
+  readonly expires_at?: number;
 }
 
 export interface ValuePage extends KeySummary {

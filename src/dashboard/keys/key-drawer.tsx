@@ -66,7 +66,7 @@ function KeyDetails({ path }: { path: string }) {
               ['Length', count(page.length)],
               ['Memory', bytes(page.bytes)],
               ['TTL', ttlText(page)],
-              ['Expires', expiryOf(page)],
+              ['Expires', expiryOf(page.expires_at)],
             ]}
           />
           {page.read_only && (
@@ -86,7 +86,7 @@ function KeyDetails({ path }: { path: string }) {
   );
 }
 
-function expiryOf({ expires_at: at }: ValuePage) {
+function expiryOf(at: number | null | undefined) {
   // A TTL can end after the last date that JavaScript knows.
   return at && new Date(at).toJSON() ? <Time ms={at} /> : undefined;
 }
@@ -105,6 +105,10 @@ function ValueRows({ page, onOpen }: { page: ValuePage; onOpen: (element: OpenEl
       },
     }),
   );
+  if (rows.some(([field]) => field?.expires_at)) {
+    const cell = (row: number) => expiryOf(rows[row]![0]!.expires_at) ?? '–';
+    byPosition.push({ name: 'Expires', kind: 'short', cell });
+  }
   return <Table columns={byPosition} items={[...rows.keys()]} keyOf={String} />;
 }
 

@@ -20,6 +20,7 @@ export function KeyMemory() {
     timeoutMs: REPORT_TIMEOUT_MS,
   });
   const largest = memory.data?.largest ?? [];
+  // The store has already escaped the backslashes of a prefix, so escapeGlob() would double them.
   const pattern = `${prefix?.replace(/[*?[]/g, '\\$&')}*`;
   const tools = (
     <>

@@ -176,6 +176,24 @@ describe('the key browser', () => {
     await expect(search({ pattern: '*a'.repeat(200) })).rejects.toThrow('at most 256');
   });
 
+  it('reads a single backslash in a pattern as a part of the name, or as an escape', async () => {
+    await run('SET App\\Models\\User:1 v', 'SET App\\Jobs\\1 v', 'SET cart[1] v', 'SET cart1 v');
+    for (const pattern of ['App\\Models\\*', 'App\\\\Models\\\\*', '*\\User:?'])
+      expect(await search({ pattern })).toEqual(['App\\\\Models\\\\User:1']);
+    expect(await search({ pattern: 'cart\\[*' })).toEqual(['cart[1]']);
+    expect(await search({ pattern: 'App\\Models\\x2a' })).toEqual([]);
+  });
+
+  it('shows the expiry of each hash field that has one', async () => {
+    await run('HSET k a 1 b 2');
+    await run('HPEXPIREAT k 4118000000000 FIELDS 1 b');
+    const { rows } = await get<ValuePage>('/v1/keys/value', { key: 'k' });
+    expect(Object.fromEntries(rows.map(([field]) => [field!.text, field!.expires_at]))).toEqual({
+      a: undefined,
+      b: 4118000000000,
+    });
+  });
+
   it('escapes binary keys and values, and accepts the escaped names', async () => {
     for (const key of [Buffer.from([0xff]), '\\xff', 'é\u202e', '']) {
       await data.call('SET', key, Buffer.from([0, 0x41]));

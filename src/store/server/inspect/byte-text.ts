@@ -9,6 +9,7 @@ export const NAME_BYTES_MAX = 1024;
 const UNSAFE_IN_NAME = /[\\\p{Cc}\p{Cf}\u2028\u2029]/gu;
 const UNSAFE_IN_VALUE = /(?![\t\n\r])[\p{Cc}\u202a-\u202e\u2066-\u2069]/u;
 const ESCAPE_SEQUENCE = /\\(?:\\|x([0-9a-fA-F]{2}))/g;
+const ESCAPE_OR_BACKSLASH = /\\(?:\\|x([0-9a-fA-F]{2}))?/g;
 const ESCAPES = Array.from({ length: 256 }, (_, byte) => {
   if (byte === 0x5c) return '\\\\';
   const isPrintable = byte >= 0x20 && byte < 0x7f;
@@ -37,9 +38,15 @@ export function parseName(text: string): string {
   return utf8Bytes(text).replace(ESCAPE_SEQUENCE, (_, hex?: string) => escapedByte(hex));
 }
 
-/** Like `parseName`, but an escaped byte never acts as a wildcard. */
-export function parsePattern(text: string): string {
-  return utf8Bytes(text).replace(ESCAPE_SEQUENCE, (_, hex?: string) => `\\${escapedByte(hex)}`);
+/**
+ * Like `parseName`, but an escaped byte never acts as a wildcard. A single backslash may escape a
+ * wildcard, as in `cart\[*`, or belong to the name, as in `App\Models\*`. Returns both readings.
+ */
+export function parsePatterns(text: string): string[] {
+  const readings = [ESCAPE_SEQUENCE, ESCAPE_OR_BACKSLASH].map((escapes) =>
+    utf8Bytes(text).replace(escapes, (_, hex?: string) => `\\${escapedByte(hex)}`),
+  );
+  return [...new Set(readings)];
 }
 
 function escapedByte(hex: string | undefined): string {

@@ -10,7 +10,7 @@ import type { Database } from '../../keyspace/database.js';
 import { typeName } from '../../keyspace/value.js';
 import type { Server } from '../server.js';
 import { RefusedError } from '../sharding/link.js';
-import { formatName, NAME_BYTES_MAX, parseName, parsePattern } from './byte-text.js';
+import { formatName, NAME_BYTES_MAX, parseName, parsePatterns } from './byte-text.js';
 import { HeavyHitters, topBy } from './heavy-hitters.js';
 import { summarizeKey } from './key-details.js';
 import type { Viewer } from './viewer.js';
@@ -61,13 +61,17 @@ export function searchShard(
 ): Promise<{ readonly keys: readonly KeySummary[]; readonly next: number | null }> {
   const { group } = viewer.server;
   const db = group.machine.keyspace.database(query.db);
-  const pattern = parsePattern(query.pattern);
+  const patterns = parsePatterns(query.pattern);
   // A name such as `cart[1]` does not match itself as a pattern.
   const name = parseName(query.pattern);
   const now = group.now();
+  const matchesName = (key: string): boolean =>
+    query.pattern === '*' ||
+    key === name ||
+    patterns.some((pattern) => globMatches(pattern, key.slice(0, NAME_BYTES_MAX)));
   const matches = (key: string, slot: number): boolean =>
     !(query.internal === 'hide' && isInternalKey(key)) &&
-    (pattern === '*' || key === name || globMatches(pattern, key.slice(0, NAME_BYTES_MAX))) &&
+    matchesName(key) &&
     (query.type === undefined || typeName(db.table.valueAt(slot)!) === query.type) &&
     viewer.mayRead(db.index, key);
   return paced(viewer.server, async (pacer) => {

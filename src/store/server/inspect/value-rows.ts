@@ -50,11 +50,20 @@ export function valueRows(value: Value, cursor: string, now: number): Rows {
   const shown = found.slice(0, ROWS_PER_PAGE).filter(({ cells }) => cells.length > 0);
   const rows = shown.map((row) =>
     row.cells.map((cell, column) => {
-      const text = textAt(cell, 0, CELL_BYTES_MAX);
+      const expiresAt = column === 0 ? fieldExpiry(value, row) : 0;
+      const text = {
+        ...textAt(cell, 0, CELL_BYTES_MAX),
+        ...(expiresAt > 0 && { expires_at: expiresAt }),
+      };
       return text.omitted_bytes > 0 ? { ...text, element: elementId(value, row, column) } : text;
     }),
   );
   return { columns: COLUMNS[value.type], rows, cursor: found[ROWS_PER_PAGE]?.cursor ?? null };
+}
+
+/** Unix time in ms; 0 unless the row is a hash field that expires. */
+function fieldExpiry(value: CollectionValue, { cursor }: Row): number {
+  return value.type === 'hash' ? value.expireAtPosition(Number(cursor)) : 0;
 }
 
 /** One page of an element. Null if the element is no longer at its position. */
