@@ -1,6 +1,7 @@
 // The sending domains that the mail nodes share, and the forms that change them.
 
 import type { CheckedDomain, DnsCheck } from '../../mail/list-types.js';
+import { Copyable } from '../components/advice.js';
 import { Button } from '../components/controls.js';
 import type { TableColumn } from '../components/table.js';
 import { Badge } from '../components/values.js';
@@ -41,7 +42,9 @@ function dnsCell({ dns }: CheckedDomain) {
       {publish && (
         <details>
           <summary>Record to publish</summary>
-          <pre>{publish}</pre>
+          <pre>
+            <Copyable text={publish} what={`the ${record} record`} />
+          </pre>
         </details>
       )}
     </div>
@@ -80,6 +83,15 @@ function add() {
 
 function domainButtons({ name }: CheckedDomain) {
   const path = `/domains/${encodeURIComponent(name)}`;
+  const check = () =>
+    confirmSealedChange<{ notes: readonly string[] }>({
+      title: `Check the DNS records of ${name}`,
+      text: 'A mail node looks them up. Its resolver may keep an old record until the TTL ends.',
+      verb: 'Check',
+      request: () => ({ method: 'POST', path: `${path}/check`, body: {} }),
+      show: ({ notes }) => notes.join(' '),
+      done: `${name} is checked.`,
+    });
   const rotate = () =>
     confirmSealedChange({
       title: `New DKIM key for ${name}`,
@@ -99,6 +111,9 @@ function domainButtons({ name }: CheckedDomain) {
     });
   return (
     <>
+      <Button about={name} onClick={check}>
+        Check now
+      </Button>
       <Button about={name} onClick={rotate}>
         Rotate
       </Button>

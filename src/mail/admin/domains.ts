@@ -1,9 +1,11 @@
 // The changes of the sending domains and DKIM keys that all mail nodes share.
 
 import { isIP } from 'node:net';
+import { reasonOf } from '../../base/errors.js';
 import type { DnsResolver } from '../../platform/dns.js';
 import { parseDomainEntry } from '../address/domains.js';
 import { registeredDomain } from '../address/registered-domain.js';
+import type { DnsCheck, SendingDomain } from '../list-types.js';
 import {
   checkDkim,
   dkimRecord,
@@ -12,10 +14,21 @@ import {
   spfValue,
   txtLine,
 } from '../lists/dns-records.js';
-import { type DomainKey, generateDkimKey, keyInState, pendingKey } from '../lists/domain-record.js';
+import {
+  type DomainKey,
+  generateDkimKey,
+  keyInState,
+  pendingKey,
+  summarizeDomain,
+} from '../lists/domain-record.js';
+import { activateKey } from '../lists/key-activation.js';
+import type { SealedStore } from '../lists/sealed-store.js';
 import { publicAddresses, sendingNodes } from '../lists/sending-nodes.js';
+import type { SharedLists } from '../lists/shared-lists.js';
+import { ListSummaries } from '../lists/summaries.js';
 import { EXPECTED_DKIM_KEY, parseSigningKey } from '../settings/key-files.js';
 import {
+  type ListAccess,
   noSuchRecord,
   prepareAdding,
   prepareChange,
@@ -166,4 +179,45 @@ export async function removeDomain(access: SealedAccess, text: string): Promise<
   const name = parseSendingDomain(text);
   if (!(await removeRecord(access, 'domain', name))) throw noSuchRecord('domain', name);
   return { name, records: [], instructions: [`Removed ${name}.`, KEEP_RECORD] };
+}
+
+/** Checks the DNS records of a stored domain on a mail node, without waiting for its turn. */
+export async function checkDomain(
+  access: SealedAccess,
+  text: string,
+  lists: Pick<SharedLists, 'monitor' | 'createResolver'>,
+): Promise<{ name: string; checks: readonly DnsCheck[]; notes: readonly string[] }> {
+  const name = parseSendingDomain(text);
+  if (lists.monitor === null) {
+    const why = 'this node is not helios-smtp, and cannot check DNS records';
+    throw new RefusedChangeError('conflict', `${why}; run "helios-cli smtp domains check"`);
+  }
+  const record = (await access.sealed.read('domain', [`domain:${name}`])).get(name);
+  if (record === undefined) throw noSuchRecord('domain', name);
+  if (record === 'unreadable')
+    throw new RefusedChangeError('conflict', `lists.secret cannot decrypt the keys of ${name}`);
+  const domain = summarizeDomain(record);
+  const senders = await sendingNodes(access, access.clock.now());
+  const checks = await lists.monitor.check(domain, senders, lists.createResolver());
+  return { name, checks, notes: await recordCheck(access, domain, checks) };
+}
+
+/** Activates a pending key that DNS shows, and saves the result. Resolves with notes on both. */
+export async function recordCheck(
+  { store, namespace, sealed, clock }: ListAccess & { readonly sealed: SealedStore | null },
+  domain: SendingDomain,
+  checks: readonly DnsCheck[],
+): Promise<string[]> {
+  const notes: string[] = [];
+  const now = Math.floor(clock.now());
+  const key = keyInState(domain, 'pending');
+  const check = key && checks.find(({ subject }) => subject === dkimRecord(domain.name, key).name);
+  if (key !== undefined && sealed !== null && check?.status === 'ok') {
+    await activateKey({ store, sealed }, domain.name, key.selector, now);
+    notes.push(`The key ${key.selector} is now active.`);
+  }
+  await new ListSummaries(store, namespace)
+    .saveReport(domain.name, { at: now, checks })
+    .catch((error: unknown) => notes.push(`This result was not saved: ${reasonOf(error)}`));
+  return notes;
 }

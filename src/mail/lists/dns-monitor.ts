@@ -7,11 +7,12 @@ import { lookAtCluster } from '../../client/coordination/cluster.js';
 import type { JobStore } from '../../client/jobs/store.js';
 import type { Logger } from '../../observe/logger.js';
 import type { Clock } from '../../platform/clock.js';
-import type { DnsReport } from '../list-types.js';
+import type { DnsResolver } from '../../platform/dns.js';
+import type { DnsCheck, DnsReport, SendingDomain } from '../list-types.js';
 import { dkimRecord } from './dns-records.js';
 import { DomainChecker } from './domain-checker.js';
 import { type DomainRecord, keyInState } from './domain-record.js';
-import { sendingNodes } from './sending-nodes.js';
+import { type SendingNode, sendingNodes } from './sending-nodes.js';
 import type { DomainMonitor, MonitorInput } from './shared-lists.js';
 import { isDnsFault, ListSummaries } from './summaries.js';
 
@@ -45,7 +46,7 @@ export class DnsMonitor implements DomainMonitor {
       const names = [...new Set([name, ...this.failing])].slice(0, 1 + FAILURES_PER_TURN);
       const reports = await summaries.reports(names);
       if (Math.abs(this.#clock.now() - (reports[0]?.at ?? 0)) >= RECHECK_MS) {
-        const report = await this.#check(name, input);
+        const report = await this.#report(name, input);
         reports[0] = report && (await summaries.saveReport(name, report));
       }
       for (const [at, each] of names.entries()) {
@@ -58,8 +59,16 @@ export class DnsMonitor implements DomainMonitor {
     }
   }
 
+  check(
+    domain: SendingDomain,
+    senders: readonly SendingNode[],
+    resolver: DnsResolver,
+  ): Promise<DnsCheck[]> {
+    return new DomainChecker(resolver, senders, [domain]).check(domain.name);
+  }
+
   /** Null if the domain is unreadable, or if its keys or the configuration changed meanwhile. */
-  async #check(name: string, input: MonitorInput): Promise<DnsReport | null> {
+  async #report(name: string, input: MonitorInput): Promise<DnsReport | null> {
     const { cache, namespace, resolver, isCancelled } = input;
     const domain = cache.domains.get(name);
     if (typeof domain !== 'object') return null;
@@ -68,7 +77,7 @@ export class DnsMonitor implements DomainMonitor {
     const { nodes } = await lookAtCluster(store, namespace);
     const senders = await sendingNodes({ store, namespace, nodes, sealed: cache.store }, at);
     if (isCancelled()) return null;
-    const checks = await new DomainChecker(resolver, senders, [domain]).check(name);
+    const checks = await this.check(domain, senders, resolver);
     await cache.refresh();
     return cache.domains.get(name) === domain && !isCancelled() ? { at, checks } : null;
   }

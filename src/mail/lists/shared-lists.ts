@@ -9,7 +9,7 @@ import type { Logger } from '../../observe/logger.js';
 import type { Clock } from '../../platform/clock.js';
 import type { DnsResolver } from '../../platform/dns.js';
 import { RelayPolicy, type RelaySettings } from '../access/relay-policy.js';
-import type { ListFacts } from '../list-types.js';
+import type { DnsCheck, ListFacts, SendingDomain } from '../list-types.js';
 import { type DkimKey, DkimKeys } from '../message/dkim.js';
 import { ReportTokens } from '../message/report-token.js';
 import { externalAddresses, type MailPlatform } from '../platform.js';
@@ -29,6 +29,7 @@ import { naming, RecordProblems } from './record-problems.js';
 import { ReportKey } from './report-key.js';
 import { SealedStore } from './sealed-store.js';
 import { Sealer } from './sealing.js';
+import type { SendingNode } from './sending-nodes.js';
 import { ProfilePublisher, type ProfileSettings, sendingProfile } from './sending-profile.js';
 import { SuppressionGuard } from './suppression-guard.js';
 import { SuppressionStore } from './suppression-store.js';
@@ -63,6 +64,12 @@ export interface DomainMonitor {
   readonly failing: ReadonlySet<string>;
   /** Never rejects. */
   poll(input: MonitorInput): Promise<void>;
+  /** Checks one domain now, and saves nothing. */
+  check(
+    domain: SendingDomain,
+    senders: readonly SendingNode[],
+    resolver: DnsResolver,
+  ): Promise<DnsCheck[]>;
 }
 
 /** How long a new suppression waits for an unavailable store. */

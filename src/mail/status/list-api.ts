@@ -127,7 +127,7 @@ export class ListApi {
     const result = await audit(caller, route.action(input), async () => {
       const { nodes } = await lookAtCluster(store, namespace);
       const access = { store, db, namespace, nodes, clock, warn, sealed };
-      return route.run(access, input as never, lists.createResolver());
+      return route.run(access, input as never, lists);
     });
     return { ...(result as object), warnings };
   }

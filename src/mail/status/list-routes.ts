@@ -5,9 +5,8 @@ import { z } from 'zod';
 import { actionText } from '../../base/audit-text.js';
 import { pluralize } from '../../base/quantities.js';
 import { parseDuration } from '../../config/duration.js';
-import type { DnsResolver } from '../../platform/dns.js';
 import type { Routable } from '../../service/router.js';
-import { addDomain, removeDomain, rotateKey } from '../admin/domains.js';
+import { addDomain, checkDomain, removeDomain, rotateKey } from '../admin/domains.js';
 import type { SealedAccess } from '../admin/list-access.js';
 import {
   addLogin,
@@ -21,6 +20,7 @@ import {
 import { PURGE_REMAINS } from '../admin/purge.js';
 import { RefusedChangeError } from '../admin/refusal.js';
 import { DMARC_POLICIES } from '../lists/dns-records.js';
+import type { SharedLists } from '../lists/shared-lists.js';
 
 type Named<Shape extends z.ZodRawShape> = z.output<z.ZodObject<Shape>> & { readonly name: string };
 
@@ -28,14 +28,14 @@ export interface ListRoute extends Routable {
   readonly input: z.ZodType<{ readonly name: string }>;
   /** Describes the change for the audit log, in the words of helios-cli. */
   readonly action: (input: { readonly name: string }) => string;
-  readonly run: (access: SealedAccess, input: never, resolver: DnsResolver) => Promise<unknown>;
+  readonly run: (access: SealedAccess, input: never, lists: SharedLists) => Promise<unknown>;
 }
 
 function listRoute<Shape extends z.ZodRawShape>(
   request: string,
   action: string,
   shape: Shape,
-  run: (access: SealedAccess, input: Named<Shape>, resolver: DnsResolver) => Promise<unknown>,
+  run: (access: SealedAccess, input: Named<Shape>, lists: SharedLists) => Promise<unknown>,
 ): ListRoute {
   const [method = '', path = ''] = request.split(' ');
   return {
@@ -111,7 +111,11 @@ export const LIST_ROUTES: readonly ListRoute[] = [
       selector: z.string().optional(),
       dmarc: z.enum(DMARC_POLICIES).optional(),
     },
-    (access, { name, ...options }, resolver) => addDomain(access, name, options, resolver),
+    (access, { name, ...options }, lists) =>
+      addDomain(access, name, options, lists.createResolver()),
+  ),
+  listRoute('POST /domains/{name}/check', 'check mail domain', {}, (access, { name }, lists) =>
+    checkDomain(access, name, lists),
   ),
   listRoute('POST /domains/{name}/rotate', 'rotate mail domain', {}, (access, { name }) =>
     rotateKey(access, name),

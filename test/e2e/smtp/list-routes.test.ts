@@ -6,8 +6,10 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
 import { claimOf, openText, sealText } from '../../../src/base/sealed-request.js';
 import { ROLE_ACL_RULES } from '../../../src/gateway/access/roles.js';
+import { DnsMonitor } from '../../../src/mail/lists/dns-monitor.js';
 import type { SmtpNode } from '../../../src/mail/node/node.js';
 import { LIST_ROUTES } from '../../../src/mail/status/list-routes.js';
+import { silentLogger } from '../../../src/observe/logger.js';
 import { type Daemon, startAlone } from '../../harness/daemon.js';
 import { FREE_HTTP_PORT, http } from '../../harness/http-api.js';
 import { temporaryDirectory } from '../../harness/temporary-directory.js';
@@ -105,6 +107,24 @@ describe("a mail node's port", () => {
     await call('DELETE /domains/example.org');
     expect(await rig.signaturesVia(node)).toEqual([]);
     expect(await auditActions('add mail domain example.org key')).not.toContain('PRIVATE');
+  });
+
+  it('checks a domain at once, saves the result, and activates its key', async () => {
+    const { records } = await call('POST /domains', IMPORT);
+    const check = 'POST /domains/example.org/check';
+    expect((await call(check)).error).toContain('cannot check DNS records');
+    // With this clock, no report is ever due.
+    node.service.lists.monitor = new DnsMonitor(node.service.store, { now: () => 0 }, silentLogger);
+    const savedAfterCheck = async () => {
+      expect((await call(check)).status).toBe(200);
+      return JSON.stringify((await http(store, 'GET', '/v1/mail/domains')).body);
+    };
+    expect(await savedAfterCheck()).toContain('"status":"missing"');
+    rig.publish(records);
+    const saved = await savedAfterCheck();
+    expect(saved).toMatch(/"state":"active".*"status":"ok"/);
+    expect(saved).not.toContain('"status":"missing"');
+    expect((await call('POST /domains/example.net/check')).status).toBe(404);
   });
 
   it('changes nothing without a valid mail token, even for a local client', async () => {

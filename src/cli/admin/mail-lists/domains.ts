@@ -3,21 +3,20 @@
 import { readFileSync } from 'node:fs';
 import { actionText } from '../../../base/audit-text.js';
 import { concurrencyLimit } from '../../../base/concurrency-limit.js';
-import { reasonOf } from '../../../base/errors.js';
 import { asciiText } from '../../../base/text-encoding.js';
 import {
   addDomain,
   parseSendingDomain,
+  recordCheck,
   removeDomain,
   rotateKey,
 } from '../../../mail/admin/domains.js';
 import type { SealedAccess } from '../../../mail/admin/list-access.js';
 import type { DnsCheck, DnsReport, SendingDomain } from '../../../mail/list-types.js';
-import { createResolver, DMARC_POLICIES, dkimRecord } from '../../../mail/lists/dns-records.js';
+import { createResolver, DMARC_POLICIES } from '../../../mail/lists/dns-records.js';
 import { DomainChecker, type UnsignedDomain } from '../../../mail/lists/domain-checker.js';
-import { keyInState, summarizeDomain } from '../../../mail/lists/domain-record.js';
+import { summarizeDomain } from '../../../mail/lists/domain-record.js';
 import { secretIdsOf } from '../../../mail/lists/followers.js';
-import { activateKey } from '../../../mail/lists/key-activation.js';
 import { sendingNodes } from '../../../mail/lists/sending-nodes.js';
 import { ListSummaries } from '../../../mail/lists/summaries.js';
 import { mailSettings } from '../../../mail/settings/settings.js';
@@ -175,7 +174,7 @@ async function checkDomains({ session, args, given }: CliCall): Promise<Answer> 
   const checkOne = async (name: string) => {
     const checks = await checker.check(name);
     const domain = stored.find((each) => each.name === name);
-    const notes = domain === undefined ? [] : await recordResult(access, domain, checks);
+    const notes = domain === undefined ? [] : await recordCheck(access, domain, checks);
     return { name, checks, notes };
   };
   const domains = await Promise.all(names.map((name) => limit(() => checkOne(name))));
@@ -196,25 +195,6 @@ function unsignedLine({ name, logins, isDirect }: UnsignedDomain): string {
   const who = logins.length === 0 ? "a login of a node's file" : `the login ${logins.join(', ')}`;
   const unless = isDirect ? '' : 'unless the smarthost signs it, ';
   return `${name}: no key signs the mail of ${who}; ${unless}run "smtp domains add ${name}"`;
-}
-
-/** Activates a pending key that DNS shows, and saves the result for the dashboard. */
-async function recordResult(
-  { store, namespace, sealed }: OpenedLists,
-  domain: SendingDomain,
-  checks: readonly DnsCheck[],
-): Promise<string[]> {
-  const notes: string[] = [];
-  const key = keyInState(domain, 'pending');
-  const check = key && checks.find(({ subject }) => subject === dkimRecord(domain.name, key).name);
-  if (key !== undefined && sealed !== null && check?.status === 'ok') {
-    await activateKey({ store, sealed }, domain.name, key.selector, Date.now());
-    notes.push(`The key ${key.selector} is now active.`);
-  }
-  await new ListSummaries(store, namespace)
-    .saveReport(domain.name, { at: Date.now(), checks })
-    .catch((error: unknown) => notes.push(`This result was not saved: ${reasonOf(error)}`));
-  return notes;
 }
 
 function checkLines(checks: readonly DnsCheck[]): string[] {
