@@ -77,7 +77,7 @@ describe.skipIf(!HAS_BROWSER)('the Keys and Activity views', () => {
     const page = await logIn('default');
     await navigate(page, 'Rate limits');
     await page.getByLabel('Name of the limit').fill('lgoin');
-    await page.getByLabel('Client, user or key').fill(MARKUP);
+    await page.getByLabel('Client, user or key').fill(`${MARKUP} `);
     await page.keyboard.press('Enter');
     await page.getByText('no limit named lgoin').waitFor();
     await page.getByLabel('Name of the limit').fill('login');
@@ -153,6 +153,14 @@ describe.skipIf(!HAS_BROWSER)('the Keys and Activity views', () => {
     await run('EXPIREAT cart[1] 4118000000');
     await page.reload();
     await drawer.getByText(/Jun 2100 \d/).waitFor();
+  });
+
+  it('shows when a hash field expires', async () => {
+    await run('HSET session token t name ann');
+    await run('HEXPIREAT session 4118000000 FIELDS 1 token');
+    const { drawer } = await openKey('session');
+    await drawer.getByRole('row', { name: /^token t .*Jun 2100/ }).waitFor();
+    expect(await drawer.locator('time').count()).toBe(1);
   });
 
   it('keeps the line breaks of a hash field, and pages through the rest of it', async () => {

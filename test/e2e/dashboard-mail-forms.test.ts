@@ -3,7 +3,9 @@
 import { join } from 'node:path';
 import type { Browser, Page } from 'playwright-core';
 import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
+import { DnsMonitor } from '../../src/mail/lists/dns-monitor.js';
 import type { SmtpNode } from '../../src/mail/node/node.js';
+import { silentLogger } from '../../src/observe/logger.js';
 import {
   HAS_BROWSER,
   navigate,
@@ -14,6 +16,7 @@ import {
 import { type Daemon, startAlone } from '../harness/daemon.js';
 import { FREE_HTTP_PORT, httpPort } from '../harness/http-api.js';
 import { temporaryDirectory } from '../harness/temporary-directory.js';
+import { sendOne } from './smtp/client.js';
 import { ListsRig, SECRET } from './smtp/lists-rig.js';
 import { emptyStore, removeStore, urlOf } from './smtp/store.js';
 
@@ -143,11 +146,33 @@ describe.skipIf(!HAS_BROWSER)('the mail forms of the dashboard', { timeout: 120_
       /^"https:\/\/example.org" is not a domain/,
     );
     expect(await resultOf({ Domain: 'Example.org' })).toMatch(/_domainkey\.example\.org.*DKIM1/);
+    // With this clock, no report is ever due.
+    node.service.lists.monitor = new DnsMonitor(node.service.store, { now: () => 0 }, silentLogger);
+    await open('Check now', 'example.org');
+    await save();
+    await page.getByText('Record to publish').first().click();
+    await open('Copy the DKIM record');
+    expect(await page.evaluate('String(getSelection())')).toMatch(/_domainkey.*DKIM1/);
     await open('Rotate', 'example.org');
     expect(await resultOf()).toContain('switch to the pending key');
     await open('Remove', 'example.org');
     expect(await resultOf()).toContain('Removed example.org');
     await page.getByText('No sending domains yet').waitFor();
+  });
+
+  it("refresh the history, and count only a login's deliveries in a search for it", async () => {
+    const { password } = await rig.smtp('logins add shop --senders any');
+    await navigate(page, 'Mail', 'History');
+    await page.getByText('once an application has sent it').waitFor();
+    await sendOne(node.smtpPort, { to: ['ann@b.test', 'bob@b.test'] });
+    await sendOne(node.smtpPort, { to: ['carol@b.test'], login: ['shop', password] });
+    await row('carol@b.test').getByText('delivered').waitFor();
+    // A node saves its counts when it stops.
+    await node.stop();
+    await page.getByLabel('Login, or :none').fill('shop');
+    await page.keyboard.press('Enter');
+    const chart = page.getByRole('region', { name: 'Deliveries of the login shop' });
+    await chart.getByText(/^1 delivered, 0 deferred/).waitFor();
   });
 
   it('manage an override', async () => {
@@ -194,6 +219,9 @@ describe.skipIf(!HAS_BROWSER)('the mail forms of the dashboard', { timeout: 120_
     expect(await refusalOf({ [list]: 'ann@b.test\nbob' })).toBe('"bob" is not an address');
     await save({ [list]: ' ann@b.test\n\nbob@b.test\n', 'Only for this login': 'shop' });
     await row('bob@b.test').waitFor();
+    await page.getByLabel('Login, :none or :everybody').fill('news');
+    await page.keyboard.press('Enter');
+    await page.getByText('1 of 3 shown').waitFor();
     await open('Remove', 'everybody');
     await save();
     expect(await rig.smtp('suppressions')).toMatchObject({

@@ -302,6 +302,7 @@ describe.skipIf(!HAS_BROWSER)('the dashboard', () => {
     await page.getByLabel('Address or domain').fill('elsewhere.example');
     await page.getByLabel('Address or domain').press('Enter');
     await page.getByText('No message matches.').waitFor();
+    await page.getByText('The search finds 0 messages in this tab.').waitFor();
     await page.getByText('The search takes a whole address').waitFor();
     await page.getByLabel('Address or domain').fill('example.net');
     await page.getByLabel('Address or domain').press('Enter');

@@ -90,7 +90,7 @@ export function Tabs({ choices, value, counts = {}, onChange }: TabsProps) {
   );
 }
 
-/** Writes its fields to the URL. `resets` lists parameters that a new search clears. */
+/** Writes its trimmed fields to the URL. `resets` lists parameters that a new search clears. */
 export function SearchForm({
   resets = [],
   children,
@@ -103,7 +103,7 @@ export function SearchForm({
     const fields = new FormData(event.currentTarget as HTMLFormElement);
     for (const name of resets) fields.set(name, '');
     const before = location.hash;
-    setParams(Object.fromEntries(fields) as Record<string, string>);
+    setParams(Object.fromEntries([...fields].map(([name, text]) => [name, String(text).trim()])));
     if (location.hash === before) reloadAll();
   };
   // Typed text waits for Enter.

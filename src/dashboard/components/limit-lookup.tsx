@@ -33,7 +33,7 @@ const columns: readonly TableColumn<LimitUsage>[] = [
 export function LimitLookup() {
   const { mayWrite } = useSession();
   const { limit, who: key, prefix } = useUrl().params;
-  const query = { name: limit?.trim(), key, prefix: prefix?.trim() || undefined };
+  const query = { name: limit, key, prefix: prefix || undefined };
   const path = query.name && key ? withQuery('v1/limits/usage', query) : null;
   // A lookup may scan keys, so it is not polled.
   const found = useApi<{ limits: readonly LimitUsage[] }>(path, { everyMs: 0, timeoutMs: 30_000 });

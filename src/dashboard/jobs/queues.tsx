@@ -100,7 +100,7 @@ function queueButtons(queue: Queue) {
 
 export function Queues() {
   const { mayWrite } = useSession();
-  const find = useUrl().params.find?.trim();
+  const { find } = useUrl().params;
   const limit = useLimit();
   const scope = withQuery('v1/queues/', { stats: 'true', find });
   const list = useApi<QueueList>(`${scope}&limit=${limit}`, {

@@ -1,15 +1,21 @@
-// A chart of delivered, deferred and bounced mail.
+// Charts of delivered, deferred and bounced mail: of all logins, or of one.
 
-import type { HistoryCounts } from '../../mail/history/history-types.js';
+import type { HistoryBucket, HistoryCounts } from '../../mail/history/history-types.js';
+import type { LoginStats, LoginStatsPage } from '../../mail/queue/mail-entry.js';
 import { Card, Loaded } from '../components/card.js';
 import { Chart } from '../components/chart.js';
 import { type Choices, Tabs } from '../components/controls.js';
 import { count, duration, rate, sum } from '../format.js';
 import { setParams, useUrl } from '../shell/navigation.js';
 import { useApi } from '../shell/polling.js';
+import { withQuery } from '../shell/url.js';
+
+type DeliveryBucket = Pick<HistoryBucket, 'at' | 'delivered' | 'deferred' | 'bounced'>;
 
 const PATH = 'v1/mail/activity';
-const POLLING = { everyMs: 10_000, timeoutMs: 10_000, scope: PATH };
+const POLLING = { everyMs: 10_000, timeoutMs: 10_000 };
+const DAYS = 30;
+const DAY_MS = 86_400_000;
 const PERIODS: Choices = [
   ['1', 'Hour'],
   ['24', 'Day'],
@@ -18,33 +24,66 @@ const PERIODS: Choices = [
 
 export function DeliveryChart() {
   const { hours = '24' } = useUrl().params;
-  const counts = useApi<HistoryCounts>(`${PATH}?hours=${Number(hours)}`, POLLING);
+  const counts = useApi<HistoryCounts>(`${PATH}?hours=${Number(hours)}`, {
+    ...POLLING,
+    scope: PATH,
+  });
   const tabs = (
     <Tabs choices={PERIODS} value={hours} onChange={(next) => setParams({ hours: next })} />
   );
   return (
-    <Card title="Deliveries" tools={tabs}>
-      <Loaded from={counts}>{(data) => <Deliveries counts={data} />}</Loaded>
+    <Card title="Deliveries of all mail" tools={tabs}>
+      <Loaded from={counts}>
+        {({ buckets, stepMs }) => (
+          <Deliveries
+            // The sender of an expired message gets a bounce too.
+            buckets={buckets.map((each) => ({ ...each, bounced: each.bounced + each.expired }))}
+            note={`The chart counts recipients per ${duration(stepMs / 1000)}.`}
+          />
+        )}
+      </Loaded>
     </Card>
   );
 }
 
-function Deliveries({ counts: { buckets, stepMs } }: { counts: HistoryCounts }) {
+/** The store counts a login's mail only by day. */
+export function LoginDeliveryChart({ login }: { login: string }) {
+  const stats = useApi<LoginStatsPage>(withQuery('v1/mail/login-stats', { login }), POLLING);
+  return (
+    <Card title={`Deliveries of the login ${login}`}>
+      <Loaded from={stats}>
+        {({ logins: [own] }) => (
+          <Deliveries
+            buckets={dailyBuckets(own?.days ?? [])}
+            note={`The chart counts recipients of the last ${DAYS} days, by the day of sending (UTC).`}
+          />
+        )}
+      </Loaded>
+    </Card>
+  );
+}
+
+/** Oldest first, including the days without mail. */
+function dailyBuckets(days: LoginStats['days']): DeliveryBucket[] {
+  const byTime = new Map(days.map((day) => [Date.parse(day.date), day]));
+  const today = Math.max(Date.now() - (Date.now() % DAY_MS), ...byTime.keys());
+  return Array.from({ length: DAYS }, (_, index) => {
+    const at = today - (DAYS - 1 - index) * DAY_MS;
+    return { at, delivered: 0, deferred: 0, bounced: 0, ...byTime.get(at) };
+  });
+}
+
+function Deliveries({ buckets, note }: { buckets: readonly DeliveryBucket[]; note: string }) {
   const lines = [
     { label: 'Delivered', color: '--line-4', values: buckets.map(({ delivered }) => delivered) },
     { label: 'Deferred', color: '--line-2', values: buckets.map(({ deferred }) => deferred) },
-    // The sender of an expired message gets a bounce too.
-    {
-      label: 'Bounced',
-      color: '--bad',
-      values: buckets.map(({ bounced, expired }) => bounced + expired),
-    },
+    { label: 'Bounced', color: '--bad', values: buckets.map(({ bounced }) => bounced) },
   ];
   const totals = lines.map(({ label, values }) => `${count(sum(values))} ${label.toLowerCase()}`);
   return (
     <>
       <p class="quiet">
-        {totals.join(', ')}. The chart counts recipients per {duration(stepMs / 1000)}.
+        {totals.join(', ')}. {note}
       </p>
       <Chart times={buckets.map(({ at }) => at / 1000)} lines={lines} format={rate} />
     </>

@@ -53,7 +53,7 @@ function Days({ logins: [stats] }: LoginStatsPage) {
 }
 
 export function LoginStatsCard() {
-  const login = useUrl().params.login?.trim();
+  const { login } = useUrl().params;
   const path = withQuery('v1/mail/login-stats', { login, limit: String(LOGINS_SHOWN) });
   const page = useApi<LoginStatsPage>(path, POLLING);
   const search = (

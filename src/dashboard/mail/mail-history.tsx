@@ -7,7 +7,6 @@ import type {
   MessageHistory,
   RecipientOutcome,
 } from '../../mail/history/history-types.js';
-import { Command } from '../components/advice.js';
 import { Card, Empty, Loaded } from '../components/card.js';
 import {
   Button,
@@ -26,8 +25,8 @@ import { withQuery } from '../shell/url.js';
 import { LOGIN_LABEL, SCAN_TIMEOUT_MS } from './mail-actions.js';
 
 const PATH = 'v1/mail/history';
-/** A search reads many events, so it is not polled. */
-const ONCE = { everyMs: 0, timeoutMs: SCAN_TIMEOUT_MS };
+/** A search reads many events, so it is polled less often than other views. */
+const POLLING = { everyMs: 5000, timeoutMs: SCAN_TIMEOUT_MS };
 const RECIPIENTS_SHOWN = 2;
 const SEARCH_HINT =
   'The search takes a whole address (bob@example.net), a whole domain (example.net), or the part before the @ (bob@).';
@@ -112,8 +111,8 @@ export function MailHistory() {
   const { by, find, login, outcome, since, cursor, message } = useUrl().params;
   const [field] = FIELDS.find(([name]) => name === by) ?? FIELDS[0]!;
   const result = useApi<HistoryPage>(
-    withQuery(PATH, { [field]: find?.trim(), login: login?.trim(), outcome, since, cursor }),
-    ONCE,
+    withQuery(PATH, { [field]: find, login, outcome, since, cursor }),
+    POLLING,
   );
   const { next, oldestAt } = result.data ?? {};
   const hint = find && ['to', 'from'].includes(field) ? SEARCH_HINT : '';
@@ -133,7 +132,7 @@ export function MailHistory() {
           <Table
             columns={columns}
             items={page.messages}
-            keyOf={(each) => `${each.id} ${latestEvent(each)?.id}`}
+            keyOf={(each) => each.id || String(latestEvent(each)?.id)}
             empty={<NoMessages page={page} hint={hint} />}
           />
         )}
@@ -154,8 +153,7 @@ function NoMessages({ page: { next, oldestAt }, hint }: { page: HistoryPage; hin
   if (oldestAt !== null) return <Empty title="No message matches.">{hint}</Empty>;
   return (
     <Empty icon="mail" title="No mail history yet">
-      Mail nodes record what happens to each message. To send one, run{' '}
-      <Command text="helios-cli smtp test" />.
+      A message appears here once an application has sent it through a mail node.
     </Empty>
   );
 }
@@ -172,7 +170,7 @@ function factsOf(message: MessageHistory): FactRows {
 }
 
 function MessageTimeline({ id }: { id: string }) {
-  const history = useApi<MessageHistory>(`${PATH}/${encodeURIComponent(id)}`, ONCE);
+  const history = useApi<MessageHistory>(`${PATH}/${encodeURIComponent(id)}`, POLLING);
   return (
     <Drawer title={`Message ${id}`} onClose={() => setParams({ message: '' })}>
       <Loaded from={history}>

@@ -2,7 +2,8 @@
 
 import { Sections, type ViewSection } from '../components/controls.js';
 import { LimitLookup } from '../components/limit-lookup.js';
-import { DeliveryChart } from './delivery-chart.js';
+import { useUrl } from '../shell/navigation.js';
+import { DeliveryChart, LoginDeliveryChart } from './delivery-chart.js';
 import { Destinations } from './destinations.js';
 import { Domains } from './domains.js';
 import { Limits } from './limits.js';
@@ -49,9 +50,10 @@ function LimitsPage() {
 }
 
 function History() {
+  const { login } = useUrl().params;
   return (
     <>
-      <DeliveryChart />
+      {login ? <LoginDeliveryChart login={login} /> : <DeliveryChart />}
       <MailHistory />
     </>
   );

@@ -80,8 +80,9 @@ function summaryText(page: MailPage, state: string, isSearch: boolean): string {
   }
   const waiting = waitingIn(page);
   if (waiting === 0) return 'The mail queue is empty.';
+  if (isSearch) return `The search finds ${pluralize(page.total, 'message')} in this tab.`;
   const text = `${pluralize(waiting, 'message')} ${waiting === 1 ? 'waits' : 'wait'}`;
-  const showsAll = state === WAITING_STATES && !isSearch;
+  const showsAll = state === WAITING_STATES;
   if (page.is_partial) return showsAll ? `${text}. Sorted by next attempt.` : `${text}.`;
   const [first] = page.messages;
   return showsAll && first ? `${text}, the oldest for ${age(first.receivedAt)}.` : `${text}.`;
@@ -90,8 +91,7 @@ function summaryText(page: MailPage, state: string, isSearch: boolean): string {
 export function MailQueue() {
   const { params } = useUrl();
   const [state, tabName] = TABS.find(([name]) => name === params.state) ?? TABS[0]!;
-  const find = params.find?.trim();
-  const login = params.login?.trim();
+  const { find, login } = params;
   const filter = {
     ...(find && { [params.by === 'from' ? 'from' : 'to']: find }),
     ...(login && { login }),

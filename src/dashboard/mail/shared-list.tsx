@@ -42,11 +42,11 @@ const HAS_SETTING = {
 export function SharedList<Item>(props: ListProps<Item>) {
   const { title, path, searchLabel, columns, keyOf, buttons = false, add, children } = props;
   const { params } = useUrl();
-  const find = params.find?.trim();
-  const login = props.hasLoginFilter ? params.login?.trim() : undefined;
-  const pages = usePages(withQuery(path, { find, login }));
+  const { find } = params;
+  const filter = { find, applies_to: props.hasLoginFilter ? params.login : undefined };
+  const pages = usePages(withQuery(path, filter));
   const list = useApi<ListPage<Item>>(
-    withQuery(path, { find, login, cursor: pages.cursors.at(-1) }),
+    withQuery(path, { ...filter, cursor: pages.cursors.at(-1) }),
     POLLING,
   );
   const tools = (
@@ -71,7 +71,11 @@ export function SharedList<Item>(props: ListProps<Item>) {
       <Loaded from={list}>
         {({ total, items, next }) => (
           <>
-            {total > 0 && <p class="quiet">{count(total)} in total</p>}
+            {total > 0 && (
+              <p class="quiet">
+                {count(items.length)} of {count(total)} shown
+              </p>
+            )}
             <Table columns={columns} items={items} keyOf={keyOf} buttons={buttons} empty={empty} />
             <Pager pages={pages} next={next} />
           </>

@@ -149,6 +149,7 @@ export const mailListRoutes: readonly Route[] = [
         ...pageShape,
         find: z.string().optional().describe('An address or a domain'),
         login: loginFilter,
+        applies_to: loginField.describe('Only the entries of this login, and those for everybody'),
         source: z.enum(SUPPRESSION_SOURCES).optional(),
         since: timeField,
         until: timeField,
@@ -161,6 +162,7 @@ export const mailListRoutes: readonly Route[] = [
       const filter = {
         find: find || undefined,
         login,
+        appliesTo: call.input.applies_to,
         source,
         since: timeOf(since),
         until: timeOf(until),

@@ -10,6 +10,7 @@ import {
   addressOf,
   addressRange,
   decodeSuppression,
+  EVERYBODY,
   encodeSuppression,
   findSuppression,
   identityOf,
@@ -25,6 +26,8 @@ export interface SuppressionFilter {
   readonly find?: string | undefined;
   /** Only the entries of this scope, which may be EVERYBODY. Default: all entries */
   readonly login?: LoginScope | undefined;
+  /** Only the entries that stop mail of this scope: its own, and those for everybody. */
+  readonly appliesTo?: LoginScope | undefined;
   readonly source?: Suppression['source'] | undefined;
   readonly since?: number | undefined;
   readonly until?: number | undefined;
@@ -239,10 +242,12 @@ export class SuppressionStore {
 
   /** Null if the entry does not match or has expired. */
   #matching(member: string, filter: SuppressionFilter): Suppression | null {
-    const { login, source, since, until } = filter;
+    const { login, appliesTo, source, since, until } = filter;
     const entry = decodeSuppression(member);
     if (entry.expiresAt !== null && entry.expiresAt <= this.#now()) return null;
     if (login !== undefined && !isInScope(entry, login)) return null;
+    if (appliesTo !== undefined && !isInScope(entry, appliesTo) && !isInScope(entry, EVERYBODY))
+      return null;
     if (source !== undefined && entry.source !== source) return null;
     if (since !== undefined && entry.addedAt < since) return null;
     return until !== undefined && entry.addedAt > until ? null : entry;

@@ -1,6 +1,7 @@
-// Adding suppressions over HTTP.
+// Adding and searching suppressions over HTTP.
 
 import { afterEach, beforeEach, expect, it } from 'vitest';
+import type { Suppression } from '../../../src/mail/list-types.js';
 import { startGateway, type TestGateway } from './test-gateway.js';
 
 const PATH = '/v1/mail/suppressions';
@@ -40,4 +41,16 @@ it('needs access to the list, and to no other key', async () => {
   expect(await addAs('shop', '~shop:*')).toBe(403);
   const keys = ['suppressions', 'expiries'].map((key) => `~helios:mail:{cluster}:lists:${key}`);
   expect(await addAs('lists', ...keys)).toBe(200);
+});
+
+it('finds the entries that apply to a login, or only its own', async () => {
+  for (const login of ['shop', 'news', undefined])
+    await gateway.call('POST', PATH, { addresses: ['ann@b.test'], login });
+  const loginsOf = async (query: string): Promise<string[]> => {
+    const items = (await gateway.call('GET', `${PATH}?${query}`)).body.items as Suppression[];
+    return items.map(({ login = 'everybody' }) => login).sort();
+  };
+  expect(await loginsOf('applies_to=Shop')).toEqual(['everybody', 'shop']);
+  expect(await loginsOf('applies_to=:everybody')).toEqual(['everybody']);
+  expect(await loginsOf('login=shop')).toEqual(['shop']);
 });
