@@ -149,6 +149,10 @@ export class JobQueues {
     };
   }
 
+  async exists(name: string): Promise<boolean> {
+    return (await this.#listedName(name)) !== undefined;
+  }
+
   /** Deletes a queue with its jobs, or removes an invalid name from the list of queues. */
   async delete(
     caller: ApiCaller,

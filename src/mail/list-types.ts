@@ -74,6 +74,17 @@ export interface Suppression {
   readonly login?: string | undefined;
 }
 
+/** A limit that a running mail node or policy server has. */
+export interface ConfiguredLimit {
+  readonly name: string;
+  /** What it counts, such as `messages`. */
+  readonly of: string;
+  /** Whom it counts, such as `user`. */
+  readonly by: string;
+  /** Such as `100 per 1m, token-bucket`, without any override. */
+  readonly rule: string;
+}
+
 /** An override of a limit. Values are strings in the syntax of the `limits` setting. */
 export interface Override {
   readonly limit: string;

@@ -6,6 +6,7 @@ import type { Browser, Page } from 'playwright-core';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { JobQueue } from '../../src/client/jobs/queue.js';
 import { RedisJobStore } from '../../src/client/jobs/store.js';
+import { RateLimiter } from '../../src/client/limits/rate-limiter.js';
 import { HAS_BROWSER, openBrowser, openPage } from '../harness/browser.js';
 import { Cluster } from '../harness/cluster.js';
 import { type Daemon, startAlone } from '../harness/daemon.js';
@@ -47,8 +48,8 @@ const queueNamed = (name: string) => new JobQueue(new RedisJobStore(redis), name
 const mailQueue = () => new JobQueue(new RedisJobStore(redis), 'q', { prefix: 'helios:mail:' });
 const button = (page: Page, name: string) => page.getByRole('button', { name, exact: true });
 
-function mailTo(to: string): object {
-  const facts = { envelope: { from: 'a@b.test', to: [to] }, receivedAt: 1000, isInHistory: true };
+function mailTo(...to: string[]): object {
+  const facts = { envelope: { from: 'a@b.test', to }, receivedAt: 1000, isInHistory: true };
   return { payload: { facts, failures: [], body: '' } };
 }
 
@@ -76,6 +77,8 @@ describe.skipIf(!HAS_BROWSER)('the dashboard', { timeout: TIMEOUT_MS }, () => {
     await removeStore(store);
   });
   describe('in a confirmation', testConfirmations);
+  describe('with selected rows', testSelections);
+  describe('in other actions', testOtherActions);
   describe('in a queue', testQueues);
   describe('with a frozen node', testStaleness);
 });
@@ -102,7 +105,7 @@ function testConfirmations(): void {
     const confirm = await ask(page, 'Delete all', 'Delete 5 messages to bulk.test');
     const later = await add(queue, 20, mailTo('ann@bulk.test'));
     await confirm();
-    await page.getByText('5 messages deleted.').waitFor();
+    await page.getByText('5 messages deleted for bulk.test.').waitFor();
     expect(await idsIn(queue, 'ready')).toEqual([...others, ...later].sort());
   });
 
@@ -185,6 +188,98 @@ function testConfirmations(): void {
     expect(await button(page, 'Delete all').count()).toBe(0);
     await button(page, 'Clear the selection').click();
     await button(page, 'Delete all').waitFor();
+  });
+}
+
+function testSelections(): void {
+  it('spares a dead job that somebody retries before the confirmation', async () => {
+    const queue = queueNamed('contested');
+    const [id] = (await add(queue, 1, { attempts: 1 })) as [string];
+    await kill(queue, 1);
+    const page = await open(store, 'jobs?queue=contested&state=dead');
+    await page.getByLabel(`Select ${id}`).check();
+    const confirm = await ask(page, 'Delete 1', 'Delete 1 job');
+    await queue.admin.retry([id]);
+    await confirm();
+    await page.getByText('0 jobs deleted. 1 skipped').waitFor();
+
+    await page.goto(`${page.url()}&job=${id}`);
+    const move = await ask(page, 'Move', 'Move 1 job');
+    await page.getByLabel('Queue', { exact: true }).fill('elsewhere');
+    await queue.admin.hold([id]);
+    await move();
+    await page.getByText('0 jobs moved. 1 skipped').waitFor();
+    expect(await queue.admin.get(id)).toMatchObject({ place: 'held' });
+  });
+
+  it('spares a message that somebody releases, but not one that has had an attempt', async () => {
+    await redis.flushall();
+    const queue = mailQueue();
+    const [released, held, tried] = await add(queue, 3, mailTo('ann@to.test'));
+    await queue.admin.hold([released!, held!]);
+    const [lease] = await queue.lease();
+    const page = await open(store, 'mail/queue');
+    await page.getByLabel(`Select ${tried}`).waitFor();
+    await page.getByLabel('Select all').check();
+    const confirm = await ask(page, 'Delete 3', 'Delete 3 messages');
+    await queue.nack(lease!, { reason: '451 later', delayMs: 3_600_000 });
+    await queue.admin.release([released!]);
+    await confirm();
+    await page.getByText('2 messages deleted. 1 skipped').waitFor();
+    expect(await idsIn(queue, 'ready')).toEqual([released]);
+  });
+
+  it('deletes only the recipients that the search names', async () => {
+    await redis.flushall();
+    const queue = mailQueue();
+    const [id] = await add(queue, 1, mailTo('ann@to.test', 'bob@to.test'));
+    const page = await open(store, 'mail/queue?find=ann@to.test');
+    await page.getByLabel(`Select ${id}`).check();
+    await button(page, 'Delete 1').click();
+    await page.getByRole('dialog').getByText('Other recipients keep their mail.').waitFor();
+    await page.getByRole('dialog').locator('[type=submit]').click();
+    await page.getByText('1 message deleted for ann@to.test.').waitFor();
+    expect(await queue.admin.get(id!)).toMatchObject({
+      payload: { facts: { envelope: { to: ['bob@to.test'] } } },
+    });
+  });
+}
+
+function testOtherActions(): void {
+  it('copies a job with its group, attempts and headers', async () => {
+    const queue = queueNamed('copied');
+    const job = { group: 'shop', attempts: 7, headers: { trace: 'a1' }, priority: 2 };
+    const [id] = await add(queue, 1, job);
+    const page = await open(store, `jobs?queue=copied&job=${id}`);
+    await (await ask(page, 'Add a copy', 'Add a job to copied'))();
+    await page.getByText('1 job added.').waitFor();
+    expect(await queue.admin.list('ready')).toMatchObject([job, job]);
+  });
+
+  it('does not pause a queue that has been deleted', async () => {
+    const queue = queueNamed('gone');
+    await add(queue, 1);
+    const page = await open(store, 'jobs?queue=gone');
+    const confirm = await ask(page, 'Pause', 'Pause gone');
+    await queue.delete();
+    await confirm();
+    await page.getByText('there is no queue gone').waitFor();
+    await add(queue, 1);
+    expect(await queue.lease()).toHaveLength(1);
+  });
+
+  it('resets one rule of a limiter', async () => {
+    const limits = [
+      { max: 5, perMs: 3_600_000 },
+      { max: 20, perMs: 86_400_000 },
+    ];
+    await new RateLimiter(new RedisJobStore(redis), 'api', { limits }).take('ann');
+    await expect.poll(() => redis.exists('helios:limits:{api}:_rules')).toBe(1);
+    const page = await open(store, 'mail/limits?limit=api&who=ann');
+    await page.getByRole('row', { name: '5 per 1h' }).getByRole('button').click();
+    await page.getByRole('dialog').locator('[type=submit]').click();
+    await page.getByText('0 of 5').waitFor();
+    expect(await page.getByRole('row', { name: '20 per 24h' }).innerText()).toContain('1 of 20');
   });
 }
 

@@ -124,19 +124,32 @@ describe.skipIf(!HAS_BROWSER)('the mail forms of the dashboard', { timeout: 120_
     for (const secret of [token.slice(-43), SECRET]) expect(sent).not.toContain(secret);
   });
 
-  it('purge a login only on request', async () => {
+  it('purge a login only on request, also after its removal', async () => {
     for (const name of ['news', 'shop']) {
       await rig.smtp(`logins add ${name} --senders any`);
       await rig.smtp(`suppressions add ann@b.test --login ${name}`);
     }
     await navigate(page, 'Mail', 'Logins');
+    await open('Purge a removed login');
+    expect(await refusalOf({ Name: 'news', 'Mail token': token })).toBe(
+      'the login news exists; remove it first',
+    );
+    await open('Cancel');
     await open('Remove', 'news');
-    await save({ 'Mail token': token });
+    await dialog().getByText('a new login of this name inherits them').waitFor();
+    await save();
+    expect(await rig.smtp('suppressions')).toMatchObject({ total: 2 });
+    // A purge waits for the nodes, so a second tab runs the other purge meanwhile.
+    const first = page;
     await open('Remove', 'shop');
-    await dialog().getByLabel('Also delete its mail').check();
+    await dialog().getByLabel('Purge: also delete its mail').check();
     await submit();
-    await dialog().getByText('Backups still hold').waitFor();
-    expect(await rig.smtp('suppressions')).toMatchObject({ items: [{ login: 'news' }] });
+    ({ page } = await openPage(browser, first.url()));
+    onTestFinished(() => first.close());
+    await open('Purge a removed login');
+    await submit({ Name: 'News', 'Mail token': token });
+    for (const tab of [first, page]) await tab.getByText('Backups still hold').waitFor();
+    expect(await rig.smtp('suppressions')).toMatchObject({ items: [] });
   });
 
   it('manage a domain', async () => {
@@ -178,14 +191,20 @@ describe.skipIf(!HAS_BROWSER)('the mail forms of the dashboard', { timeout: 120_
   it('manage an override', async () => {
     await rig.smtp('logins add shop --senders any');
     await navigate(page, 'Mail', 'Limits');
-    await open('Add override');
+    await open('Add override', 'messages by user10 per 1h');
     const who = 'Login, domain or network';
-    const values = { 'Name of the limit': 'quota', [who]: 'shpo', Maximum: '500', Period: '1d' };
+    const values = { [who]: 'shpo', Maximum: '500', Period: '1d' };
     expect(await refusalOf(values)).toContain('no login matches shpo');
     expect(await refusalOf({ [who]: 'shop', Period: '1 day' })).toBe(
       '"1 day" contains a space; expected a value such as 5000, 10MB or 1h',
     );
     await save({ ...values, [who]: 'Shop' });
+    await open('Add override', 'messages by user');
+    expect(await refusalOf({ [who]: 'SHOP', Maximum: '1' })).toBe(
+      'quota already has an override for shop; edit that one instead',
+    );
+    await open('Cancel');
+    expect(await rig.smtp('overrides')).toMatchObject({ overrides: [{ max: '500' }] });
     await open('Edit', 'shop');
     await save({ Maximum: 'unlimited', Period: '' });
     await row('unlimited').waitFor();

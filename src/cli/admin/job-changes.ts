@@ -5,6 +5,7 @@ import { pluralize } from '../../base/quantities.js';
 import { JsonText } from '../../client/jobs/json-text.js';
 import { moveJobs } from '../../client/jobs/move.js';
 import type { JobQueue } from '../../client/jobs/queue.js';
+import { ONLY_IN } from '../../client/jobs/queue-admin.js';
 import type { JobState } from '../../client/jobs/queue-view.js';
 import { systemClock } from '../../platform/clock.js';
 import { CliError } from './errors.js';
@@ -12,7 +13,10 @@ import { JOB_STATES, openJobQueue, requireQueue } from './jobs.js';
 import type { Answer, CliCall, Flags, Subcommand, SubcommandOption } from './subcommand.js';
 import { wordListParser } from './values.js';
 
-type JobAction = (ids: readonly string[]) => Promise<readonly boolean[]>;
+type JobAction = (
+  ids: readonly string[],
+  states?: readonly JobState[],
+) => Promise<readonly boolean[]>;
 
 const STOP_SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const;
 
@@ -44,7 +48,7 @@ export const JOB_CHANGE_SUBCOMMANDS: readonly Subcommand[] = [
       const from = await requireQueue(call);
       const other = await openJobQueue(call, to);
       return stoppingBetweenBatches(
-        (some) => moveJobs(from, other, some),
+        (some, states) => moveJobs(from, other, some, states),
         (move) => changeJobs(from, ids, call.given, 'moved', move),
       );
     },
@@ -83,7 +87,9 @@ function bulkSubcommand(
     run: async (call) => {
       const ids = call.args.slice(1);
       const queue = await requireQueue(call);
-      return changeJobs(queue, ids, call.given, done, (some) => queue.admin[action](some));
+      return changeJobs(queue, ids, call.given, done, (some, states) =>
+        queue.admin[ONLY_IN](states)[action](some),
+      );
     },
   };
 }
@@ -100,9 +106,9 @@ async function stoppingBetweenBatches(
   };
   for (const signal of STOP_SIGNALS) process.on(signal, stop);
   try {
-    return await run(async (some) => {
+    return await run(async (some, states) => {
       if (isStopping) throw new CliError('the move was interrupted; repeat it to move the rest');
-      return move(some);
+      return move(some, states);
     });
   } finally {
     stop();
@@ -122,7 +128,7 @@ async function changeJobs(
   let count = 0;
   const skipped = new Set<string>();
   const change: JobAction = async (some) => {
-    const results = await run(some);
+    const results = await run(some, places);
     for (const [at, id] of some.entries()) {
       if (results[at] === true) count += 1;
       else skipped.add(id);

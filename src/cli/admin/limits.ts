@@ -16,6 +16,7 @@ import { oneOf } from './values.js';
 
 const OPTIONS: readonly SubcommandOption[] = [
   { flags: '--by <name>', help: 'only the limits that count by this, such as user' },
+  { flags: '--rule <text>', help: 'only this rule, exactly as limits show prints it' },
   {
     flags: '--source <source>',
     help: 'only mail limits (mail) or a RateLimiter (app)',

@@ -10,7 +10,8 @@ import { batchesOf } from './batches.js';
 import { checkIdentifier } from './job.js';
 import { JsonText } from './json-text.js';
 import { type JobQueue, MOVE_TARGET } from './queue.js';
-import { GET_ALL, type JobInfo, type JobOutline } from './queue-view.js';
+import { ONLY_IN } from './queue-admin.js';
+import { GET_ALL, type JobInfo, type JobOutline, type JobState } from './queue-view.js';
 
 const BATCH_JOBS_MAX = 500;
 /** Bounds the payloads and parts in memory. */
@@ -29,20 +30,23 @@ interface JobCopy {
 /**
  * Returns whether each job was moved. Missing, leased and awaited jobs are skipped, and so is a job
  * whose id another job has in the target. A moved job keeps its remaining delay, and its attempts
- * are reset.
+ * are reset. With `states`, jobs in other states are skipped too.
  */
 export async function moveJobs(
   from: JobQueue,
   to: JobQueue,
   ids: readonly string[],
+  states?: readonly JobState[],
 ): Promise<boolean[]> {
   const moved = new Set<string>();
   for (let at = 0; at < ids.length; at += BATCH_JOBS_MAX) {
     const page = ids.slice(at, at + BATCH_JOBS_MAX).map((id) => checkIdentifier('id', id));
     for (const batch of batchesOf(await from.admin.outlines(page), bytesOf, BATCH_BYTES_MAX)) {
       const awaited = await from.admin.areAwaited(idsOf(batch));
-      const movable = batch.filter(({ place }, i) => place !== 'leased' && !awaited[i]);
-      for (const id of await moveBatch(from, to, movable)) moved.add(id);
+      const movable = batch.filter(
+        ({ place }, i) => place !== 'leased' && !awaited[i] && (states?.includes(place) ?? true),
+      );
+      for (const id of await moveBatch(from, to, movable, states)) moved.add(id);
     }
   }
   return ids.map((id) => moved.has(id));
@@ -54,8 +58,7 @@ function bytesOf({ size, parts }: JobOutline): number {
 
 /** Corrupt jobs (enqueuedAt 0) cannot move. Nor can awaited jobs: callers watch this queue. */
 function canMove(job: JobInfo): boolean {
-  if (job.place === 'leased' || job.enqueuedAt === 0) return false;
-  return !job.keepsResult && job.children === 0;
+  return job.enqueuedAt !== 0 && !job.keepsResult && job.children === 0;
 }
 
 function isWaiting({ place }: JobOutline): boolean {
@@ -70,18 +73,21 @@ async function moveBatch(
   from: JobQueue,
   to: JobQueue,
   outlines: readonly JobOutline[],
+  states: readonly JobState[] | undefined,
 ): Promise<readonly string[]> {
   const waiting = outlines.filter(isWaiting);
-  const held = await from.admin.hold(idsOf(waiting));
-  // A worker leased these jobs before they could be held.
+  const held = await from.admin[ONLY_IN](states).hold(idsOf(waiting));
+  // These jobs were leased, or left their state, before they could be held.
   const lost = new Set(waiting.filter((_, at) => held[at] !== true));
   const ours = outlines.filter((job) => !lost.has(job));
   // Until a job is held, it can change, or finish and leave its id to another job.
   const jobs = new Map((await from.admin[GET_ALL](idsOf(ours))).map((job) => [job.id, job]));
   const now = await from.admin.now();
-  const copies = ours.flatMap(({ id }) => {
-    const job = jobs.get(id);
-    return job !== undefined && canMove(job) ? [{ job, receipt: receiptOf(from, job) }] : [];
+  const copies = ours.flatMap((outline) => {
+    const job = jobs.get(outline.id);
+    // Somebody may have retried or released the job meanwhile.
+    if (job?.place !== (isWaiting(outline) ? 'held' : outline.place) || !canMove(job)) return [];
+    return [{ job, receipt: receiptOf(from, job) }];
   });
   const results = await Promise.allSettled(copies.map((copy) => copyJob(to, from, copy, now)));
   const done: JobCopy[] = [];

@@ -18,7 +18,7 @@ import { type JobState, QueueView, requireJobState } from './queue-view.js';
 import { forEachJobBatch } from './repair.js';
 import { configure, hold, remove, retry } from './scripts.js';
 import type { QueueSteps } from './steps.js';
-import type { JobStore } from './store.js';
+import { type JobStore, nullIfDenied } from './store.js';
 
 export interface RemoveOptions {
   /** Also deletes a parent's unfinished descendants that nothing else needs. Default: true */
@@ -30,6 +30,17 @@ export interface PurgeOptions {
   readonly olderThanMs?: number;
   /** Also deletes the descendants of dead parents that could still run. Default: false */
   readonly withChildren?: boolean | undefined;
+}
+
+export const ONLY_IN = Symbol.for('helios-atlas.only-in');
+
+interface AdminParts {
+  readonly store: JobStore;
+  readonly keys: QueueKeys;
+  readonly steps: QueueSteps;
+  /** Adds the queue to the list of all queues. */
+  readonly register: () => Promise<void>;
+  readonly parsePayloads?: boolean;
 }
 
 /** The job states that each method deletes: w waiting, l leased, d dead. */
@@ -49,11 +60,24 @@ function requireIds(method: string, ids: readonly string[]): void {
 }
 
 export class QueueAdmin<Payload = unknown> extends QueueView<Payload> {
+  readonly #parts: AdminParts;
   readonly #steps: QueueSteps;
+  /** The argument of lua/expected.lua. */
+  readonly #expected: string;
 
-  constructor(store: JobStore, keys: QueueKeys, steps: QueueSteps, parsePayloads = true) {
-    super(store, keys, parsePayloads);
-    this.#steps = steps;
+  constructor(parts: AdminParts, expected: readonly JobState[] = []) {
+    super(parts.store, parts.keys, parts.parsePayloads);
+    this.#parts = parts;
+    this.#steps = parts.steps;
+    this.#expected = expected.join(' ');
+  }
+
+  /**
+   * Returns an admin whose changes skip a job unless it is in one of `states`. The script that
+   * changes the job checks its state. Not part of the public API.
+   */
+  [ONLY_IN](states: readonly JobState[] | undefined): QueueAdmin<Payload> {
+    return states === undefined ? this : new QueueAdmin(this.#parts, states);
   }
 
   /** Removes jobs in any state, including leased. Returns whether each job existed. */
@@ -78,14 +102,16 @@ export class QueueAdmin<Payload = unknown> extends QueueView<Payload> {
     requireFunction('E_JOB', 'eachIn(state, change)', change);
     const { [place]: total } = await this.stats();
     let count = 0;
-    let left = 0;
-    while (count + left < total) {
-      const limit = Math.min(JOBS_PER_BATCH, total - count - left);
-      const ids = await this.ids(place, { offset: left, limit });
+    let offset = 0;
+    for (let seen = 0; seen < total;) {
+      const ids = await this.ids(place, { offset, limit: Math.min(JOBS_PER_BATCH, total - seen) });
       if (ids.length === 0) break;
-      const changed = (await change(ids)).filter(Boolean).length;
-      count += changed;
-      left += ids.length - changed;
+      const done = await change(ids);
+      const skipped = ids.filter((_, at) => !done[at]);
+      seen += ids.length;
+      count += ids.length - skipped.length;
+      // A job that was skipped because it has left the state is no longer ahead of the others.
+      offset += (await this.outlines(skipped)).filter((job) => job.place === place).length;
     }
     return count;
   }
@@ -144,8 +170,8 @@ export class QueueAdmin<Payload = unknown> extends QueueView<Payload> {
     const ids = jobs.map(({ id }) => checkIdentifier('id', id));
     if (change === 'remove' || change === 'removeIdle') return this.#remove(ids, change, {}, jobs);
     // Released mail is tried at once, so its hold drops the time of its next attempt.
-    if (change === 'hold') return this.#steps.each(hold, [0, ...ids], [], jobs);
-    return this.#steps.each(retry, ['h', ...ids], [], jobs);
+    if (change === 'hold') return this.#steps.each(hold, [this.#expected, 0, ...ids], [], jobs);
+    return this.#steps.each(retry, [this.#expected, 'h', ...ids], [], jobs);
   }
 
   /** Retries every job in the dead-letter queue. Returns the number of jobs. */
@@ -169,11 +195,13 @@ export class QueueAdmin<Payload = unknown> extends QueueView<Payload> {
     return this.#changeDeadJobs(ageMs, (ids) => this.purge(ids, { withChildren }));
   }
 
-  /** Stops leasing jobs to workers until resume(). Enqueueing still works. */
+  /** Stops leasing jobs until resume(). Enqueueing still works. Creates a missing queue. */
   pause(): Promise<void>;
   async pause(scope?: unknown): Promise<void> {
     requireNoOptions('E_JOB', 'pause()', scope);
     await this.#steps.run(configure, ['paused', '1', '']);
+    // An unlisted queue would hide its pause. A concurrent delete() unlists first, so this is last.
+    await this.#parts.register().catch(nullIfDenied);
   }
 
   resume(): Promise<void>;
@@ -211,8 +239,8 @@ export class QueueAdmin<Payload = unknown> extends QueueView<Payload> {
     requireNoOptions('E_JOB', `${method}(ids)`, options);
     return this.#inBatches(ids, STATE_CHANGES_PER_BATCH, (batch) =>
       method === 'hold'
-        ? this.#steps.each(hold, [1, ...batch])
-        : this.#steps.each(retry, [READIED_PLACES[method], ...batch]),
+        ? this.#steps.each(hold, [this.#expected, 1, ...batch])
+        : this.#steps.each(retry, [this.#expected, READIED_PLACES[method], ...batch]),
     );
   }
 
@@ -224,7 +252,11 @@ export class QueueAdmin<Payload = unknown> extends QueueView<Payload> {
   ): Promise<boolean[]> {
     requireIds(method, ids);
     requireDeletionOptions('E_JOB', `${method}(options)`, options, REMOVE_KINDS);
-    const args = [DELETED_PLACES[method], options.withChildren === false ? '0' : '1'];
+    const args = [
+      this.#expected,
+      DELETED_PLACES[method],
+      options.withChildren === false ? '0' : '1',
+    ];
     // A batch may remove the jobs of another batch, as descendants.
     const removed = new Set(
       await this.#inBatches(ids, JOBS_PER_BATCH, (batch) => this.#removeBatch(batch, args, jobs)),

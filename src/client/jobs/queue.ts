@@ -320,7 +320,13 @@ export class JobQueue<Payload = unknown, Result = unknown> {
     };
     this.slots = new JobSlots(this.#store, this.#steps, this.#keys, list, enlist);
     this.parts = new JobParts(this.#store, this.#keys);
-    this.admin = new QueueAdmin(this.#store, this.#keys, this.#steps, this.#options.parsePayloads);
+    this.admin = new QueueAdmin({
+      store: this.#store,
+      keys: this.#keys,
+      steps: this.#steps,
+      register: () => this.#producer.register(true),
+      parsePayloads: this.#options.parsePayloads,
+    });
     lifecycleOf(store).onClose(this, () => this.close());
   }
 
@@ -552,7 +558,7 @@ export class JobQueue<Payload = unknown, Result = unknown> {
     return {
       enqueue: (job) => producer.enqueue(job),
       extend: leaseExtender(steps, timing.writes),
-      admin: new QueueAdmin(store, keys, steps),
+      admin: new QueueAdmin({ store, keys, steps, register: () => producer.register(true) }),
     };
   }
 

@@ -37,17 +37,21 @@ export function LimitLookup() {
   const path = query.name && key ? withQuery('v1/limits/usage', query) : null;
   // A lookup may scan keys, so it is not polled.
   const found = useApi<{ limits: readonly LimitUsage[] }>(path, { everyMs: 0, timeoutMs: 30_000 });
-  const resetButton = ({ name, source, by, used, locked_until }: LimitUsage) => {
+  const resetButton = ({ name, source, by, rule, used, locked_until }: LimitUsage) => {
     const reset = (): Promise<boolean> =>
       confirmAction({
         title: `Reset ${name} for ${key}`,
-        text: `This clears the counters and lockouts of this ${by} on all processes.`,
+        text: `This clears the counter and any lockout of this ${by} under the rule "${rule}", on all processes.`,
         verb: 'Reset',
-        run: () => api.change('resetLimit', { ...query, source, by }),
+        run: () => api.change('resetLimit', { ...query, source, by, rule }),
         done: `${name} is reset for ${key}.`,
       });
     return (
-      <Button about={`${by} ${key}`} disabled={used === 0 && locked_until === null} onClick={reset}>
+      <Button
+        about={`${by} ${key}, ${rule}`}
+        disabled={used === 0 && locked_until === null}
+        onClick={reset}
+      >
         Reset
       </Button>
     );

@@ -20,18 +20,21 @@ import { Table, type TableColumn } from './table.js';
 export type SearchFilter = Readonly<Record<string, string>>;
 
 /** The states and the search that an item must still match when the action reaches it. */
-export interface ListedTab {
+export interface SeenAs {
   readonly states: readonly string[];
   readonly filter: SearchFilter;
+  /** True if the operator chose the items one by one. */
+  readonly isSelection: boolean;
 }
 
 /** Lists the IDs of all items that match the search, in these states. */
 type IdLister = (states: readonly string[]) => Promise<readonly string[]>;
 
 /** Selected items, or a tab, whose items are counted before the confirmation. */
-type ActionTarget =
+type ActionTarget = { readonly filter: SearchFilter } & (
   | { readonly items: readonly { readonly id: string; readonly state: string }[] }
-  | { readonly filter: SearchFilter; readonly listIds: IdLister };
+  | { readonly listIds: IdLister }
+);
 
 export interface Action extends ResultWords {
   /** The button label, such as `Retry`. */
@@ -44,7 +47,7 @@ export interface Action extends ResultWords {
   /** Resolves with the number of changed items. */
   readonly run: (
     ids: readonly string[],
-    tab: ListedTab | null,
+    seen: SeenAs,
     values: Readonly<Record<string, string>>,
   ) => Promise<number>;
 }
@@ -96,7 +99,7 @@ export function WorkList<Item extends { readonly id: string }>(props: WorkListPr
             noun={props.noun}
             actions={props.actions}
             state={state}
-            target={hasSelection ? { items: selected } : wholeTab}
+            target={hasSelection ? { filter, items: selected } : wholeTab}
             showsCounts
             onDone={(result) => {
               notify(result);
@@ -139,30 +142,37 @@ function ActionButtons({ noun, actions, state, target, showsCounts, onDone }: Ac
   if (!useSession().mayWrite) return null;
   const statesFor = ({ states }: Action) =>
     state.split(',').filter((each) => states.includes(each));
-  const selectedFor = ({ states }: Action): string[] =>
+  const selectedFor = (states: readonly string[]): string[] =>
     'items' in target
       ? target.items.filter((item) => states.includes(item.state)).map(({ id }) => id)
       : [];
+  /** Groups the IDs by the states in which the operator sees them. */
+  const groupsIn = async (states: readonly string[]) =>
+    'items' in target
+      ? states.map((each) => ({ states: [each], ids: selectedFor([each]) }))
+      : [{ states, ids: await target.listIds(states) }];
   const start = async (action: Action): Promise<void> => {
     const { verb, text, run } = action;
-    const states = statesFor(action);
-    const tab = 'items' in target ? null : { states, filter: target.filter };
-    const counting = 'items' in target ? selectedFor(action) : target.listIds(states);
+    const { filter } = target;
+    const counting = groupsIn(statesFor(action));
     const loaded = await countOrReport(Promise.all([counting, action.fields?.() ?? []]));
     if (loaded === null) return;
-    const [ids, fields] = loaded;
-    if (ids.length === 0) return notify(`This list has no ${noun} to ${verb.toLowerCase()}.`);
+    const [groups, fields] = loaded;
+    const total = groups.reduce((sum, { ids }) => sum + ids.length, 0);
+    if (total === 0) return notify(`This list has no ${noun} to ${verb.toLowerCase()}.`);
     await confirmAction({
-      title: [verb, pluralize(ids.length, noun), ...Object.entries(tab?.filter ?? {}).flat()].join(
-        ' ',
-      ),
+      title: [verb, pluralize(total, noun), ...Object.entries(filter).flat()].join(' '),
       text,
       verb,
       isDestructive: verb === 'Delete',
       fields,
       async run(values) {
-        const changed = await changeInBatches(ids, (batch) => run(batch, tab, values));
-        onDone(resultText(changed, ids.length, noun, action));
+        let changed = 0;
+        for (const { states, ids } of groups) {
+          const seen = { states, filter, isSelection: 'items' in target };
+          changed += await changeInBatches(ids, (batch) => run(batch, seen, values));
+        }
+        onDone(resultText(changed, total, noun, action));
       },
     });
   };
@@ -171,7 +181,7 @@ function ActionButtons({ noun, actions, state, target, showsCounts, onDone }: Ac
       {actions
         .filter((action) => statesFor(action).length > 0)
         .map((action) => {
-          const size = 'items' in target ? selectedFor(action).length : null;
+          const size = 'items' in target ? selectedFor(action.states).length : null;
           return (
             <Button key={action.verb} disabled={size === 0} onClick={() => start(action)}>
               {action.verb} {showsCounts && (size === null ? 'all' : count(size))}
@@ -207,7 +217,7 @@ export function WorkDrawer<Details>(props: WorkDrawerProps<Details>) {
           noun={noun}
           actions={actionsOf(data)}
           state={stateOf(data)}
-          target={{ items: [{ id, state: stateOf(data) }] }}
+          target={{ filter: {}, items: [{ id, state: stateOf(data) }] }}
           onDone={setResult}
         />
         {buttons(data)}

@@ -17,8 +17,8 @@ export const STATE_TABS: readonly (readonly [ApiJobState, string])[] = [
 ];
 
 function change(queue: string, name: ActionName): Action['run'] {
-  return (ids, tab, values) =>
-    changeJobs(name, { queue, job_ids: ids, place: tab?.states[0], ...values });
+  return (ids, { states }, values) =>
+    changeJobs(name, { queue, job_ids: ids, place: states[0], ...values });
 }
 
 async function moveFields(): Promise<Field[]> {
@@ -56,7 +56,7 @@ export function jobActions(queue: string): readonly Action[] {
       verb: 'Hold',
       states: ['ready', 'delayed'],
       done: 'held',
-      skips: 'no longer waiting',
+      skips: 'leased, or in another state by now',
       run: change(queue, 'holdJobs'),
       text: 'Workers do not get them until somebody releases them, which also ends their delay.',
     },
@@ -66,7 +66,8 @@ export function jobActions(queue: string): readonly Action[] {
       run: change(queue, 'moveJobs'),
       text: 'They start over in another queue.',
       done: 'moved',
-      skips: 'leased, gone, damaged, awaited, part of a flow, or the ID is taken in that queue',
+      skips:
+        'gone or in another state by now, damaged, awaited, part of a flow, or the ID is taken in that queue',
       fields: moveFields,
     },
     {
@@ -75,7 +76,7 @@ export function jobActions(queue: string): readonly Action[] {
       run: change(queue, 'deleteJobs'),
       text: 'They are deleted permanently, with the child jobs that only they need. Running jobs are not interrupted.',
       done: 'deleted',
-      skips: 'no longer in this list',
+      skips: 'gone, or in another state by now',
     },
   ];
 }

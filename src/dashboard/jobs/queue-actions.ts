@@ -23,6 +23,8 @@ export const RETRY_WORDS: ResultWords = {
   done: 'run again',
   skips: 'no longer dead, or a child job has failed',
 };
+const COPY_TEXT =
+  'It gets the group, headers and attempt limit of the original, but not its parts or child jobs.';
 /** Maximum number of queues that "Retry all dead jobs" covers. */
 const RETRY_QUEUES_MAX = 1000;
 /** The temporary queue for test jobs. */
@@ -104,7 +106,8 @@ export function togglePause({ name, paused }: Queue): Promise<boolean> {
       ? 'Workers get its jobs again.'
       : 'Workers get no more jobs of this queue until it is resumed. New jobs are kept, and running ones finish.',
     verb,
-    run: () => api.change(paused ? 'resumeQueue' : 'pauseQueue', { queue: name }),
+    run: () =>
+      api.change(paused ? 'resumeQueue' : 'pauseQueue', { queue: name, only_existing: true }),
     done: paused ? `${name} was resumed.` : `${name} is paused.`,
   });
 }
@@ -136,10 +139,18 @@ export async function deleteQueue({ name, problem }: Queue): Promise<boolean> {
   });
 }
 
-export function addJob(queue: string, payload = '', priority = 5): Promise<boolean> {
+export interface JobDetails extends ApiJob {
+  readonly headers: Readonly<Record<string, string>>;
+  readonly payload: string;
+  readonly stack?: string;
+}
+
+/** With `original`, adds a copy of that job. */
+export function addJob(queue: string, original?: JobDetails): Promise<boolean> {
+  const { payload = '', priority = 5, group, headers, max_retries } = original ?? {};
   return confirmAction({
     title: `Add a job to ${queue}`,
-    text: 'It runs as soon as a worker is free.',
+    text: `It runs as soon as a worker is free. ${original ? COPY_TEXT : ''}`,
     verb: 'Add',
     fields: [
       { name: 'payload', label: 'Payload (JSON)', type: 'long', value: payload },
@@ -155,6 +166,9 @@ export function addJob(queue: string, payload = '', priority = 5): Promise<boole
         queue,
         payload: new RawPayload(values.payload!),
         priority: optionalNumber(values, 'priority'),
+        group,
+        headers,
+        max_retries,
       }),
     done: '1 job added.',
   });

@@ -23,7 +23,14 @@ import { useApi, usePoll } from '../shell/polling.js';
 import { useSession } from '../shell/session.js';
 import { linkTo, withQuery } from '../shell/url.js';
 import { jobActions, STATE_TABS } from './job-actions.js';
-import { addJob, deleteQueue, listJobIds, queuePath, togglePause } from './queue-actions.js';
+import {
+  addJob,
+  deleteQueue,
+  type JobDetails,
+  listJobIds,
+  queuePath,
+  togglePause,
+} from './queue-actions.js';
 
 const WORKERS_SHOWN = 5;
 const SCHEDULES_SHOWN = 5;
@@ -31,12 +38,6 @@ const SCHEDULES_SHOWN = 5;
 interface QueueProps {
   readonly queue: Queue;
   readonly workers: readonly Worker[];
-}
-
-interface JobDetails extends ApiJob {
-  readonly headers: Readonly<Record<string, string>>;
-  readonly payload: string;
-  readonly stack?: string;
 }
 
 function jobCounts({ dlq, ready, inflight, delayed, held }: Queue): Record<ApiJobState, number> {
@@ -154,9 +155,7 @@ function JobDrawer({ id, queue: { name }, workers }: QueueProps & { id: string }
       details={details}
       stateOf={({ place }) => place}
       actionsOf={() => jobActions(name)}
-      buttons={({ payload, priority }) =>
-        mayWrite && <Button onClick={() => addJob(name, payload, priority)}>Add a copy</Button>
-      }
+      buttons={(job) => mayWrite && <Button onClick={() => addJob(name, job)}>Add a copy</Button>}
       gone={
         <Empty icon="jobs" title="This job is not in the queue.">
           A job leaves its queue when it is completed, moved or deleted.

@@ -12,6 +12,7 @@ import { confirmSealedChange } from './sealed-changes.js';
 import { SharedList, timeOr } from './shared-list.js';
 
 const SENDERS_SHOWN = 5;
+const PURGED = 'its mail, history, suppressions, statistics and limits';
 const SENDERS: Field = {
   name: 'senders',
   label: 'Allowed senders',
@@ -111,13 +112,16 @@ function enable({ name }: LoginSummary) {
 function remove({ name }: LoginSummary) {
   return confirmSealedChange({
     title: `Remove ${name}`,
-    text: "Its password stops working. If the nodes' files have this name, it can still log in.",
+    text:
+      "Its password stops working. If the nodes' files have this name, it can still log in. " +
+      'Without a purge, its queued mail, overrides and suppressions stay, and a new login of ' +
+      'this name inherits them. You can also purge it later.',
     verb: 'Remove',
     isDestructive: true,
     fields: [
       {
         name: 'purge',
-        label: 'Also delete its mail, history, suppressions, statistics and limits',
+        label: `Purge: also delete ${PURGED}`,
         type: 'checkbox',
       },
     ],
@@ -128,6 +132,19 @@ function remove({ name }: LoginSummary) {
     }),
     show: ({ remains }: { remains?: string }) => remains && <p>{remains}</p>,
     done: `${name} is removed.`,
+  });
+}
+
+function purgeRemoved() {
+  return confirmSealedChange({
+    title: 'Purge a removed login',
+    text: `This permanently deletes ${PURGED}.`,
+    verb: 'Purge',
+    isDestructive: true,
+    fields: [{ name: 'name', label: 'Name', isRequired: true }],
+    request: ({ name = '' }) => ({ method: 'POST', path: pathOf(name.trim(), '/purge'), body: {} }),
+    show: ({ remains }: { remains: string }) => <p>{remains}</p>,
+    done: 'The login is purged.',
   });
 }
 
@@ -158,7 +175,14 @@ export function Logins() {
       searchLabel="Name"
       columns={loginColumns}
       keyOf={({ name }) => name}
-      add={mayWrite && <Button onClick={add}>Add login</Button>}
+      add={
+        mayWrite && (
+          <>
+            <Button onClick={add}>Add login</Button>
+            <Button onClick={purgeRemoved}>Purge a removed login</Button>
+          </>
+        )
+      }
       buttons={mayWrite && loginButtons}
     >
       Give each application or customer its own login.

@@ -1,7 +1,7 @@
 // Actions on queued mail, the same as in `helios-cli queue`.
 
 import type { ActionName } from '../actions.js';
-import type { Action } from '../components/work-list.js';
+import type { Action, SearchFilter } from '../components/work-list.js';
 import { api } from '../connection.js';
 import { notify } from '../shell/notification.js';
 
@@ -18,9 +18,15 @@ export function messagePath(id: string): string {
   return `v1/mail/queue/${encodeURIComponent(id)}`;
 }
 
+/** Mail that is next, or is being delivered, passes through these states within seconds. */
+const SENDING_STATES = ['incoming', 'active', 'deferred'];
+
 function change(name: ActionName): Action['run'] {
-  return async (ids, tab) => {
-    const input = { ids, state: tab?.states, ...tab?.filter };
+  return async (ids, { states, filter, isSelection }) => {
+    const isSending = isSelection && (states[0] === 'incoming' || states[0] === 'active');
+    // Only a resend by ID alone overrides a suppression. Each kept copy is resent at most once.
+    const isById = isSelection && name === 'resendMail';
+    const input = isById ? { ids } : { ids, state: isSending ? SENDING_STATES : states, ...filter };
     return (await api.change<{ changed: number }>(name, input)).changed;
   };
 }
@@ -30,7 +36,7 @@ export const MAIL_ACTIONS: readonly Action[] = [
     verb: 'Retry',
     states: ['deferred'],
     run: change('retryMail'),
-    text: 'Deferred messages are delivered now.',
+    text: 'Deferred messages are delivered now. This also ends the pauses of destinations.',
     done: 'to be delivered now',
     skips: 'no longer deferred',
   },
@@ -40,13 +46,13 @@ export const MAIL_ACTIONS: readonly Action[] = [
     run: change('holdMail'),
     text: 'They stay until somebody releases them.',
     done: 'on hold',
-    skips: 'being delivered, or no longer waiting',
+    skips: 'being delivered, or in another state by now',
   },
   {
     verb: 'Release',
     states: ['hold'],
     run: change('releaseMail'),
-    text: 'They are delivered now.',
+    text: 'They are delivered now. This also ends the pauses of destinations.',
     done: 'released',
     skips: 'no longer on hold',
   },
@@ -62,11 +68,25 @@ export const MAIL_ACTIONS: readonly Action[] = [
     verb: 'Delete',
     states: ['active', 'incoming', 'deferred', 'hold', 'failed'],
     done: 'deleted',
-    skips: 'being delivered, or no longer in this list',
-    text: 'They are deleted permanently. Senders are not notified. If the title names recipients, other recipients keep their mail.',
+    skips: 'being delivered, or in another state by now',
+    text: 'They are deleted permanently. Senders are not notified.',
     run: change('deleteMail'),
   },
 ];
+
+/** In a search by recipient, the confirmations say what happens to the other recipients. */
+export function mailActions({ to }: SearchFilter): readonly Action[] {
+  if (to === undefined) return MAIL_ACTIONS;
+  return MAIL_ACTIONS.map((action) =>
+    action.verb === 'Delete'
+      ? {
+          ...action,
+          done: `deleted for ${to}`,
+          text: `${action.text} Other recipients keep their mail.`,
+        }
+      : { ...action, text: `${action.text} The action covers all recipients of these messages.` },
+  );
+}
 
 export async function download(id: string): Promise<void> {
   try {

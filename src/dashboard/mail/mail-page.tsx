@@ -12,7 +12,7 @@ import { Logins } from './logins.js';
 import { MailHistory } from './mail-history.js';
 import { MailNodes } from './mail-nodes.js';
 import { MailQueue } from './mail-queue.js';
-import { Overrides } from './overrides.js';
+import { ConfiguredLimits, Overrides } from './overrides.js';
 import { Suppressions } from './suppressions.js';
 
 const SECTIONS: readonly ViewSection[] = [
@@ -43,6 +43,7 @@ function LimitsPage() {
   return (
     <>
       <Limits />
+      <ConfiguredLimits />
       <Overrides />
       <LimitLookup />
     </>

@@ -24,6 +24,7 @@ import {
   download,
   LOGIN_LABEL,
   MAIL_ACTIONS,
+  mailActions,
   messagePath,
   SCAN_SIZE,
   SCAN_TIMEOUT_MS,
@@ -130,7 +131,7 @@ export function MailQueue() {
         filter={filter}
         items={{ ...polled, data: page?.messages }}
         columns={columns}
-        actions={MAIL_ACTIONS}
+        actions={mailActions(filter)}
         link={({ id }) => linkWith({ message: id })}
         empty={<NoMessages page={page} isSearch={isSearch} tabName={tabName} />}
       />

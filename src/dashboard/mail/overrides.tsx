@@ -1,6 +1,6 @@
-// The overrides of mail limits, and the forms that change them.
+// The mail limits, their overrides, and the forms that change the overrides.
 
-import type { Override } from '../../mail/list-types.js';
+import type { ConfiguredLimit, Override } from '../../mail/list-types.js';
 import { Card, Empty, Loaded } from '../components/card.js';
 import { Button } from '../components/controls.js';
 import { confirmAction, type Field } from '../components/dialog.js';
@@ -17,19 +17,23 @@ const columns: readonly TableColumn<Override>[] = [
   { name: 'Burst', kind: 'short', cell: ({ burst }) => burst ?? '–' },
 ];
 
-const KEY_FIELDS: readonly Field[] = [
-  { name: 'limit', label: 'Name of the limit', isRequired: true },
-  { name: 'target', label: 'Login, domain or network', isRequired: true },
+const limitColumns: readonly TableColumn<ConfiguredLimit>[] = [
+  { name: 'Limit', cell: ({ name }) => name },
+  { name: 'Counts', cell: ({ of, by }) => `${of} by ${by}` },
+  { name: 'Rule', cell: ({ rule }) => rule },
 ];
 
+const POLLING = { everyMs: 10_000, timeoutMs: 10_000 };
+const TARGET: Field = { name: 'target', label: 'Login, domain or network', isRequired: true };
+
 /** Without `old`, adds an override. */
-function edit(old?: Override): Promise<boolean> {
+function edit(limit: string, old?: Override): Promise<boolean> {
   return confirmAction({
-    title: old ? `Override of ${old.limit} for ${old.target}` : 'Add an override',
+    title: old ? `Override of ${limit} for ${old.target}` : `Add an override of ${limit}`,
     text: 'It applies on all mail nodes and policy servers.',
     verb: 'Save',
     fields: [
-      ...(old ? [] : KEY_FIELDS),
+      ...(old ? [] : [TARGET]),
       {
         name: 'max',
         label: 'Maximum',
@@ -47,7 +51,8 @@ function edit(old?: Override): Promise<boolean> {
     ],
     run: ({ per, burst, ...values }) =>
       api.change('setOverride', {
-        ...old,
+        limit,
+        ...(old ?? { only_new: true }),
         ...values,
         per: per?.trim() || undefined,
         burst: burst?.trim() || undefined,
@@ -69,7 +74,7 @@ function overrideButtons(override: Override) {
     });
   return (
     <>
-      <Button about={about} onClick={() => edit(override)}>
+      <Button about={about} onClick={() => edit(limit, override)}>
         Edit
       </Button>
       <Button about={about} onClick={remove}>
@@ -79,15 +84,36 @@ function overrideButtons(override: Override) {
   );
 }
 
+export function ConfiguredLimits() {
+  const { mayWrite } = useSession();
+  const list = useApi<{ limits: readonly ConfiguredLimit[] }>('v1/mail/limits', POLLING);
+  const add = ({ name }: ConfiguredLimit) => (
+    <Button about={name} onClick={() => edit(name)}>
+      Add override
+    </Button>
+  );
+  return (
+    <Card title="Mail limits">
+      <Loaded from={list}>
+        {({ limits }) => (
+          <Table
+            columns={limitColumns}
+            items={limits}
+            keyOf={(limit) => JSON.stringify(limit)}
+            buttons={mayWrite && add}
+            empty={<Empty title="No running mail node or policy server has a limit" />}
+          />
+        )}
+      </Loaded>
+    </Card>
+  );
+}
+
 export function Overrides() {
   const { mayWrite } = useSession();
-  const list = useApi<{ overrides: readonly Override[] }>('v1/mail/overrides', {
-    everyMs: 10_000,
-    timeoutMs: 10_000,
-  });
-  const add = mayWrite && <Button onClick={() => edit()}>Add override</Button>;
+  const list = useApi<{ overrides: readonly Override[] }>('v1/mail/overrides', POLLING);
   return (
-    <Card title="Overrides" tools={add}>
+    <Card title="Overrides">
       <Loaded from={list}>
         {({ overrides }) => (
           <Table

@@ -10,6 +10,7 @@ const input = z.object({
   name: z.string().min(1).describe('The name of a mail limit or a RateLimiter'),
   key: z.string().describe('The client address, user, domain or key'),
   by: z.string().optional().describe('Only the limits that count by this, such as user'),
+  rule: z.string().optional().describe('Only this rule, exactly as the usage names it'),
   source: z.enum(['mail', 'app']).optional().describe('Only mail limits, or only a RateLimiter'),
   prefix: z.string().optional().describe('The prefix of the RateLimiter; helios: by default'),
   namespace,

@@ -2,11 +2,16 @@
 
 import { z } from 'zod';
 import { actionText } from '../../base/audit-text.js';
-import { overridesOfLogin, removeOverride, setOverride } from '../../mail/admin/overrides.js';
+import {
+  configuredLimits,
+  overridesOfLogin,
+  removeOverride,
+  setOverride,
+} from '../../mail/admin/overrides.js';
 import { loginField } from '../../mail/history/history-api.js';
 import { OverrideStore } from '../../mail/limits/override-store.js';
 import { type Route, route } from '../route.js';
-import { namespace } from './mail.js';
+import { namespace, refusedLogin } from './mail.js';
 
 const PATH = '/v1/mail/overrides';
 
@@ -16,6 +21,18 @@ const target = z.string().trim().describe('A login, @domain of logins, domain or
 const quantity = z.union([z.string().trim(), z.number().transform(String)]);
 
 export const mailOverrideRoutes: readonly Route[] = [
+  route(
+    {
+      method: 'GET',
+      path: '/v1/mail/limits',
+      permission: 'get',
+      summary: 'Lists the mail limits that can be overridden',
+      input: z.object({ namespace, login: refusedLogin }),
+    },
+    async (call) => ({
+      limits: await configuredLimits(call.services.mail.storeForCaller(call), call.input.namespace),
+    }),
+  ),
   route(
     {
       method: 'GET',
@@ -40,7 +57,7 @@ export const mailOverrideRoutes: readonly Route[] = [
       path: PATH,
       permission: 'evalsha',
       summary: 'Adds or changes the override of a mail limit',
-      audit: ({ limit: name, target: who, max, ...given }) =>
+      audit: ({ limit: name, target: who, max, only_new: _, ...given }) =>
         actionText(`set limit override ${name} ${who} ${max}`, given),
       input: z.object({
         limit,
@@ -48,12 +65,13 @@ export const mailOverrideRoutes: readonly Route[] = [
         max: quantity.describe('A number, a size, or unlimited'),
         per: z.string().trim().optional().describe('The period; that of the limit by default'),
         burst: quantity.optional().describe('The size of a token bucket; max by default'),
+        only_new: z.boolean().default(false).describe('Refuses to replace an override'),
         namespace,
       }),
     },
     (call) => {
-      const { namespace: prefix, ...override } = call.input;
-      return setOverride(call.services.mail.storeForCaller(call), prefix, override);
+      const { namespace: prefix, only_new: onlyNew, ...override } = call.input;
+      return setOverride(call.services.mail.storeForCaller(call), prefix, override, { onlyNew });
     },
   ),
   route(

@@ -4,6 +4,7 @@ import { z } from 'zod';
 import { actionText } from '../../base/audit-text.js';
 import type { JobQueue, QueueStats } from '../../client/jobs/jobs.js';
 import { moveJobs } from '../../client/jobs/move.js';
+import { ONLY_IN } from '../../client/jobs/queue-admin.js';
 import type { JobState } from '../../client/jobs/queue-view.js';
 import { HttpError } from '../../platform/http.js';
 import { jsonText } from '../../service/response.js';
@@ -216,6 +217,26 @@ const readRoutes: readonly Route[] = [
   ),
 ];
 
+function noSuchQueue(name: string): HttpError {
+  return new HttpError(404, `there is no queue ${name}; it may have been deleted`);
+}
+
+const pauseInput = z.object({
+  queue: queueSchema,
+  only_existing: z.boolean().default(false).describe('Refuses a queue that does not exist'),
+});
+
+async function pauseOrResume(
+  call: Call<z.output<typeof pauseInput>>,
+  verb: 'pause' | 'resume',
+): Promise<object> {
+  const { admin, name } = writableQueue(call);
+  if (call.input.only_existing && !(await call.services.queues.exists(name)))
+    throw noSuchQueue(name);
+  await admin[verb]();
+  return successBody();
+}
+
 const writeRoutes: readonly Route[] = [
   route(
     {
@@ -233,7 +254,7 @@ const writeRoutes: readonly Route[] = [
       const outcome = await services.queues.delete(caller!, name, onlyEmpty === 'true');
       if (outcome === 'deleted') return { success: true };
       if (outcome === 'in use') throw new HttpError(409, `the queue ${name} has jobs`);
-      throw new HttpError(404, `there is no queue ${name}; it may have been deleted`);
+      throw noSuchQueue(name);
     },
   ),
   route(
@@ -285,21 +306,21 @@ const writeRoutes: readonly Route[] = [
     {
       ...writeSpec,
       path: '/v1/queues/{queue}/pause',
-      input: z.object({ queue: queueSchema }),
+      input: pauseInput,
       summary: 'Pauses leasing; jobs can still be added',
       audit: ({ queue }) => `pause queue ${queue}`,
     },
-    (call) => writableQueue(call).admin.pause().then(successBody),
+    (call) => pauseOrResume(call, 'pause'),
   ),
   route(
     {
       ...writeSpec,
       path: '/v1/queues/{queue}/resume',
-      input: z.object({ queue: queueSchema }),
+      input: pauseInput,
       summary: 'Resumes leasing',
       audit: ({ queue }) => `resume queue ${queue}`,
     },
-    (call) => writableQueue(call).admin.resume().then(successBody),
+    (call) => pauseOrResume(call, 'resume'),
   ),
   route(
     {
@@ -330,32 +351,18 @@ const selection = z.object({
     .describe('Selects the jobs in this state; with job_ids, only among those'),
 });
 
-type Change = (ids: readonly string[]) => Promise<readonly boolean[]>;
+type Change = (ids: readonly string[], states?: readonly JobState[]) => Promise<readonly boolean[]>;
 
 async function changeJobs(call: Call<z.output<typeof selection>>, change: Change): Promise<object> {
   const { job_ids: named, place: from } = call.input;
   const queue = writableQueue(call);
   if (named === undefined) {
     if (from === undefined) throw new HttpError(400, 'expected job_ids or place');
-    return { count: await queue.admin.eachIn(from, change) };
+    return { count: await queue.admin.eachIn(from, (ids) => change(ids, [from])) };
   }
-  const chosen = from === undefined ? named : await stillIn(queue, from, named);
-  const done = await change(chosen);
-  const changed = new Set(chosen.filter((_, at) => done[at]));
+  const done = await change(named, from && [from]);
+  const changed = new Set(named.filter((_, at) => done[at]));
   return { count: countChanged(done), unchanged: named.filter((id) => !changed.has(id)) };
-}
-
-async function stillIn(
-  { admin }: JobQueue,
-  state: JobState,
-  ids: readonly string[],
-): Promise<string[]> {
-  const found: string[] = [];
-  for (let at = 0; at < ids.length; at += IDS_PER_READ) {
-    const jobs = await admin.outlines(ids.slice(at, at + IDS_PER_READ));
-    found.push(...jobs.filter(({ place }) => place === state).map(({ id }) => id));
-  }
-  return found;
 }
 
 const JOB_CHANGES = {
@@ -377,7 +384,8 @@ const bulkJobRoutes: readonly Route[] = [
         audit: ({ queue, place: state, job_ids: ids }) =>
           actionText(`${word} jobs ${queue}`, { state }, ids),
       },
-      (call) => changeJobs(call, (named) => writableQueue(call).admin[verb](named)),
+      (call) =>
+        changeJobs(call, (ids, states) => writableQueue(call).admin[ONLY_IN](states)[verb](ids)),
     ),
   ),
   route(
@@ -394,7 +402,7 @@ const bulkJobRoutes: readonly Route[] = [
       const { caller, input, services } = call;
       if (input.to === input.queue) throw new HttpError(400, 'to: expected another queue');
       const to = services.queues.of(caller!, input.to, 'write');
-      return changeJobs(call, (named) => moveJobs(writableQueue(call), to, named));
+      return changeJobs(call, (ids, states) => moveJobs(writableQueue(call), to, ids, states));
     },
   ),
 ];

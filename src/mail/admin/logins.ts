@@ -208,6 +208,25 @@ export async function removeAndPurgeLogin(
   access: SealedAccess,
   name: string,
 ): Promise<PurgedLogin> {
+  requirePurgeable(access, name);
+  const wasStored = await removeRecord(access, 'login', foldCase(name));
+  const purged = await purgeLogin(access, foldCase(name));
+  if (wasStored || Object.values(purged).some((count) => count > 0)) return purged;
+  throw noSuchRecord('login', name);
+}
+
+/** Refuses a login that exists: its name is mistyped, or belongs to a new customer by now. */
+export async function purgeRemovedLogin(access: SealedAccess, name: string): Promise<PurgedLogin> {
+  requirePurgeable(access, name);
+  const summaries = new ListSummaries(access.store, access.namespace);
+  const [login] = await summaries.loginsNamed([foldCase(name)]);
+  if (login) throw new RefusedChangeError('conflict', `the login ${name} exists; remove it first`);
+  const purged = await purgeLogin(access, foldCase(name));
+  if (Object.values(purged).some((count) => count > 0)) return purged;
+  throw new RefusedChangeError('missing', `nothing is left of a login ${name}; check its spelling`);
+}
+
+function requirePurgeable(access: SealedAccess, name: string): void {
   // These would select the mail without a login, everybody's suppressions, or a domain's overrides.
   if (!/^[^:@]\P{Cc}*$/u.test(name))
     throw new RefusedChangeError('invalid', `"${name}" is not a login name`);
@@ -216,8 +235,4 @@ export async function removeAndPurgeLogin(
     const why = `${name} is in the files of ${nodeIds(owners)}, and could go on sending`;
     throw new RefusedChangeError('conflict', `${why}; delete it there first`);
   }
-  const wasStored = await removeRecord(access, 'login', foldCase(name));
-  const purged = await purgeLogin(access, foldCase(name));
-  if (wasStored || Object.values(purged).some((count) => count > 0)) return purged;
-  throw noSuchRecord('login', name);
 }

@@ -9,15 +9,32 @@ import type { Limit } from '../limits/limit.js';
 import { OverrideStore } from '../limits/override-store.js';
 import { applyOverride, parseTarget } from '../limits/override-table.js';
 import { runningLimits } from '../limits/stored-counters.js';
-import type { Override } from '../list-types.js';
+import { ruleText } from '../limits/usage.js';
+import type { ConfiguredLimit, Override } from '../list-types.js';
 import { mayMatchLogin } from './known-logins.js';
 import { RefusedChangeError } from './refusal.js';
+
+/** The limits that can be overridden, by name. A limit on which the nodes differ appears twice. */
+export async function configuredLimits(
+  store: JobStore,
+  namespace: string,
+): Promise<ConfiguredLimit[]> {
+  const limits = (await runningLimits(store, namespace)).map(({ row }) => ({
+    name: row.name,
+    of: row.of,
+    by: row.by,
+    rule: ruleText({ rule: row, isConcurrency: row.of === 'open-connections' }),
+  }));
+  const distinct = new Map(limits.map((limit) => [JSON.stringify(limit), limit]));
+  return [...distinct.values()].sort((a, b) => a.name.localeCompare(b.name, 'en'));
+}
 
 /** Refuses an override that could never apply. Resolves with the override as it is stored. */
 export async function setOverride(
   store: JobStore,
   namespace: string,
   wanted: Override,
+  { onlyNew = false } = {},
 ): Promise<Override> {
   const { row, nodes } = await findLimit(store, namespace, wanted.limit);
   const refusal = (problem: string): RefusedChangeError =>
@@ -38,7 +55,12 @@ export async function setOverride(
   const override = { ...wanted, target };
   const limit = applyOverride(row, override);
   if (limit instanceof InvalidValue) throw new RefusedChangeError('invalid', limit.what);
-  await new OverrideStore(store, namespace).set(override);
+  const stored = new OverrideStore(store, namespace);
+  if (!onlyNew) await stored.set(override);
+  else if (!(await stored.add(override))) {
+    const why = `${row.name} already has an override for ${target}`;
+    throw new RefusedChangeError('conflict', `${why}; edit that one instead`);
+  }
   return override;
 }
 

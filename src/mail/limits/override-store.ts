@@ -44,17 +44,22 @@ export class OverrideStore {
     return (texts as (string | null)[]).map((text) => parseOverride(text ?? ''));
   }
 
-  set(override: Override): Promise<void> {
-    return this.#put(override, JSON.stringify(override));
+  async set(override: Override): Promise<void> {
+    await this.#put(override, JSON.stringify(override));
   }
 
-  delete(override: Override): Promise<void> {
-    return this.#put(override, '');
+  /** False if the target already has a different override of this limit, which stays. */
+  add(override: Override): Promise<boolean> {
+    return this.#put(override, JSON.stringify(override), 'add');
   }
 
-  async #put(name: OverrideName, value: string): Promise<void> {
-    const args = [fieldOf(name), value, entropyOf(this.#store).bytes(8).toString('hex')];
-    await this.#store.script(putOverride, [this.#key], args);
+  async delete(override: Override): Promise<void> {
+    await this.#put(override, '');
+  }
+
+  async #put(name: OverrideName, value: string, mode: 'add' | 'set' = 'set'): Promise<boolean> {
+    const args = [fieldOf(name), value, entropyOf(this.#store).bytes(8).toString('hex'), mode];
+    return Number(await this.#store.script(putOverride, [this.#key], args)) === 1;
   }
 }
 

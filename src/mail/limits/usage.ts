@@ -19,6 +19,8 @@ export interface UsageQuery {
   readonly namespace: string;
   readonly source?: LimitUsage['source'] | undefined;
   readonly by?: string | undefined;
+  /** One rule of a limit that has several, as in LimitUsage. */
+  readonly rule?: string | undefined;
   /** The `prefix` of a RateLimiter. */
   readonly prefix?: string | undefined;
 }
@@ -45,9 +47,9 @@ const UNITS = [
 ] as const;
 
 /** A long key may be a secret, so the audit log gets only its end. */
-export function resetActionText({ name, key, source, by, prefix }: UsageQuery): string {
+export function resetActionText({ name, key, source, by, rule, prefix }: UsageQuery): string {
   const shown = key.includes('@') ? key : key.replace(/[\w+/=-]{20,}/g, (t) => `...${t.slice(-6)}`);
-  return actionText(`reset limit ${name}`, { source, by, prefix }, [shown]);
+  return actionText(`reset limit ${name}`, { source, by, rule, prefix }, [shown]);
 }
 
 export class LimitUsages {
@@ -121,7 +123,7 @@ export class LimitUsages {
     // Nodes with the same limit share its counter.
     const distinct = new Map(all.map((counter) => [counter.keys[0], counter]));
     const found = [...distinct.values()].filter((counter) => counter.by === (by ?? counter.by));
-    if (found.length > 0) return found;
+    if (found.length > 0) return withRule(found, query);
     if (all.length > 0) {
       const known = [...new Set(all.map((counter) => counter.by))].join(', ');
       throw new UsageQueryError(`${name} does not count by ${by}; expected ${known}`);
@@ -177,11 +179,22 @@ export class LimitUsages {
   }
 }
 
+function withRule(counters: FoundCounter[], { name, rule }: UsageQuery): FoundCounter[] {
+  const found = counters.filter((counter) => rule === undefined || ruleText(counter) === rule);
+  if (found.length > 0) return found;
+  const known = counters.map((counter) => `"${ruleText(counter)}"`).join(' or ');
+  throw new UsageQueryError(`${name} has no rule "${rule}"; expected ${known}`);
+}
+
 function isInUse({ used, locked_until }: LimitUsage): boolean {
   return used > 0 || locked_until !== null;
 }
 
-function ruleText({ rule, smallestMax = rule.max, isConcurrency }: FoundCounter): string {
+export function ruleText({
+  rule,
+  smallestMax = rule.max,
+  isConcurrency,
+}: Pick<FoundCounter, 'rule' | 'smallestMax' | 'isConcurrency'>): string {
   const { algorithm, max, perMs } = rule;
   if (max === Number.POSITIVE_INFINITY) return 'unlimited';
   if (isConcurrency) return `${max} at once`;

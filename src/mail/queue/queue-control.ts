@@ -8,6 +8,7 @@ import { OperationalError } from '../../base/errors.js';
 import { checkIdentifier } from '../../client/jobs/job.js';
 import { JOURNAL, type Journaled } from '../../client/jobs/journal.js';
 import { JobQueue } from '../../client/jobs/queue.js';
+import { ONLY_IN } from '../../client/jobs/queue-admin.js';
 import type { JobOutline, JobState } from '../../client/jobs/queue-view.js';
 import { type JobStore, nullIfDenied } from '../../client/jobs/store.js';
 import type { Clock } from '../../platform/clock.js';
@@ -61,6 +62,10 @@ const TO_MAIL_STATE = {
 const JOB_STATES = Object.keys(TO_MAIL_STATE) as readonly JobState[];
 
 export const MAIL_STATES: readonly MailState[] = Object.values(TO_MAIL_STATE);
+
+function jobStatesOf(states: readonly MailState[]): JobState[] {
+  return JOB_STATES.filter((each) => states.includes(TO_MAIL_STATE[each]));
+}
 
 export interface MailFilter extends MessageFilter {
   /** Default: every state except `failed`. */
@@ -209,7 +214,7 @@ export class QueueControl {
     const { admin } = this.#jobs;
     const now = this.#clock.now();
     const entries: MailEntry[] = [];
-    for (const place of JOB_STATES.filter((each) => states.includes(TO_MAIL_STATE[each]))) {
+    for (const place of jobStatesOf(states)) {
       const left = limit - entries.length;
       if (left <= 0) break;
       const ids = await admin.ids(place, { limit: left, newestFirst: place === 'dead' });
@@ -293,11 +298,13 @@ export class QueueControl {
     };
   }
 
+  /** With `states`, a message that has left them is skipped. A resend takes kept mail in any state. */
   async #applyChange(
     what: MailChange,
     ids: readonly string[],
     choice: ResendChoice,
     onRefused?: OnResendRefused,
+    states?: readonly JobState[],
   ): Promise<boolean[]> {
     if (what === 'resend') {
       const limit = concurrencyLimit(CONCURRENT_CHANGES);
@@ -305,14 +312,15 @@ export class QueueControl {
         ids.map((id) => limit(() => this.#resender.resend(id, choice, onRefused))),
       );
     }
-    if (what === 'retry') return this.#jobs.admin.hurry(ids);
-    if (what === 'delete') return this.#delete('removeIdle', ids);
-    return this.#changeAndRecord(what, ids);
+    if (what === 'retry') return this.#jobs.admin[ONLY_IN](states).hurry(ids);
+    if (what === 'delete') return this.#delete('removeIdle', ids, states);
+    return this.#changeAndRecord(what, ids, states);
   }
 
   async #changeAndRecord(
     change: keyof typeof EVENT_OF_CHANGE,
     ids: readonly string[],
+    states: readonly JobState[] | undefined,
   ): Promise<boolean[]> {
     const contents = await this.#readablePayloads(ids);
     const steps: Journaled[][] = [];
@@ -332,7 +340,8 @@ export class QueueControl {
     }
     // Concurrent steps would share a log entry, and the store would run them without a break.
     const changed: boolean[] = [];
-    for (const jobs of steps) changed.push(...(await this.#jobs.admin[JOURNAL](change, jobs)));
+    const admin = this.#jobs.admin[ONLY_IN](states);
+    for (const jobs of steps) changed.push(...(await admin[JOURNAL](change, jobs)));
     return changed;
   }
 
@@ -369,8 +378,12 @@ export class QueueControl {
   }
 
   /** Frees large bodies at once: operators delete mail to make room. */
-  async #delete(how: 'remove' | 'removeIdle', ids: readonly string[]): Promise<boolean[]> {
-    const removed = await this.#changeAndRecord(how, ids);
+  async #delete(
+    how: 'remove' | 'removeIdle',
+    ids: readonly string[],
+    states?: readonly JobState[],
+  ): Promise<boolean[]> {
+    const removed = await this.#changeAndRecord(how, ids, states);
     const jobs = ids.filter((_, at) => removed[at]);
     await this.#bodies.releaseUnused([...jobs, ...jobs.map(messageIdOf)]);
     await this.#kept.delete(jobs);
@@ -389,6 +402,7 @@ export class QueueControl {
   ): Promise<{ changed: number; active: string[] }> {
     // Dismissing a failure must not delete the recipients that are still being retried.
     const states = filter.states ?? (filter.unreported ? ['failed' as const] : PENDING_STATES);
+    const expected = jobStatesOf(states);
     const matches = messageMatcher({ to: filter.to });
     const isRemoved = (to: string): boolean => matches({ from: '', to: [to], user: undefined });
     const inTurn = concurrencyLimit(CONCURRENT_CHANGES);
@@ -400,9 +414,11 @@ export class QueueControl {
       );
       const ids = [...whole, ...partial].map(({ id }) => id);
       const results = [
-        ...(await this.#delete('removeIdle', ids.slice(0, whole.length))),
+        ...(await this.#delete('removeIdle', ids.slice(0, whole.length), expected)),
         ...(await Promise.all(
-          partial.map(({ id }) => inTurn(() => this.#recipientRemoval.remove(id, isRemoved))),
+          partial.map(({ id }) =>
+            inTurn(() => this.#recipientRemoval.remove(id, isRemoved, expected)),
+          ),
         )),
       ];
       if (partial.length > 0) await this.#census.noteDeletion();
@@ -410,7 +426,7 @@ export class QueueControl {
       changed += results.filter(Boolean).length;
       onProgress(changed);
     }
-    // The other missed messages have been delivered meanwhile.
+    // The other missed messages have been delivered meanwhile, or have left the states.
     const left = { to: filter.to, states: [...states, 'active' as const], ids: [...missed] };
     return { changed, active: await this.ids(left, new QueueScan()) };
   }
@@ -435,7 +451,13 @@ export class QueueControl {
         .filter((entry) => what !== 'resend' || isKeptFor(entry, filter))
         .map(({ id }) => id);
       await endPausesOf(ids);
-      const changed = await this.#applyChange(what, ids, choiceOf(filter), onRefused);
+      const changed = await this.#applyChange(
+        what,
+        ids,
+        choiceOf(filter),
+        onRefused,
+        jobStatesOf(states),
+      );
       count += changed.filter(Boolean).length;
       onProgress(count);
     }

@@ -3,7 +3,7 @@
 import { createHash } from 'node:crypto';
 import { JOURNAL } from '../../client/jobs/journal.js';
 import { queueScript } from '../../client/jobs/lua.js';
-import type { JobInfo, QueueView } from '../../client/jobs/queue-view.js';
+import type { JobInfo, JobState, QueueView } from '../../client/jobs/queue-view.js';
 import { QueueSteps, type StepOptions } from '../../client/jobs/steps.js';
 import { entropyOf, type JobStore } from '../../client/jobs/store.js';
 import type { Clock } from '../../platform/clock.js';
@@ -48,12 +48,16 @@ export class RecipientRemoval {
 
   /**
    * False unless the message had such recipients and others too. Also false during an attempt,
-   * whose outcome would bring the recipients back.
+   * whose outcome would bring the recipients back, and if the job is in none of the given `states`.
    */
-  async remove(id: string, isRemoved: RecipientTest): Promise<boolean> {
+  async remove(
+    id: string,
+    isRemoved: RecipientTest,
+    states?: readonly JobState[],
+  ): Promise<boolean> {
     const job = await this.#jobs.get(id);
     const content = job?.payload as MailPayload | null | undefined;
-    if (!job || !content) return false;
+    if (!job || !content || states?.includes(job.place) === false) return false;
     const { facts, failures } = content;
     const isFailed = job.place === 'dead' && failures.length > 0;
     const listed = isFailed ? failures.map(({ to }) => to) : facts.envelope.to;
@@ -69,11 +73,17 @@ export class RecipientRemoval {
     };
     const recorded = facts.isInHistory && !isFailed ? removed : [];
     const events = recorded.map((to) => encodeEvent(baseEvent('deleted', id, facts, to)));
-    return this.#replace(job, payload, events);
+    return this.#replace(job, payload, events, states);
   }
 
-  async #replace({ id, payloadText }: JobInfo, payload: MailPayload, events: readonly string[]) {
-    const args = [createHash('sha1').update(payloadText).digest('hex'), JSON.stringify(payload)];
+  async #replace(
+    { id, payloadText }: JobInfo,
+    payload: MailPayload,
+    events: readonly string[],
+    states: readonly JobState[] = [],
+  ) {
+    const digest = createHash('sha1').update(payloadText).digest('hex');
+    const args = [states.join(' '), digest, JSON.stringify(payload)];
     const keys = [this.#layout.messages.job(id)];
     return (await this.#steps.run(replacePayload, args, keys, [{ id, [JOURNAL]: events }])) === '1';
   }

@@ -12,6 +12,7 @@ import {
   addLogin,
   disableLogin,
   enableLogin,
+  purgeRemovedLogin,
   removeAndPurgeLogin,
   removeLogin,
   rotatePassword,
@@ -103,6 +104,11 @@ export const LIST_ROUTES: readonly ListRoute[] = [
       return { name };
     },
   ),
+  listRoute('POST /logins/{name}/purge', 'purge mail login', {}, async (access, { name }) => ({
+    name,
+    purged: await purgeRemovedLogin(access, name),
+    remains: PURGE_REMAINS,
+  })),
   listRoute(
     'POST /domains',
     'add mail domain',

@@ -1,14 +1,14 @@
 --- Removes jobs, and optionally their descendants that nothing else needs.
 ---
 --- KEYS  each job
---- ARGV  the places to remove from (letters: w waiting, l leased, e leased but expired, d dead),
----       and 1 to remove descendants too
+--- ARGV  the states of expected.lua, the places to remove from (letters: w waiting, l leased,
+---       e leased but expired, d dead), and 1 to remove descendants too
 ---
 --- Returns how many of the jobs it has handled, which is not all after many descendants. Then
 --- follow the ids of the removed jobs and descendants that were in one of the places.
---- include step clock state leaving following
+--- include step clock state expected leaving following
 --- role: drains
-local places, withChildren = ARGV[2], ARGV[3] == '1'
+local places, withChildren = ARGV[3], ARGV[4] == '1'
 local LINKS, WORK_MAX = keyOf('links'), 2000
 local hasLinks = call('EXISTS', LINKS) == 1
 local removed, reported, work = {}, {}, 0
@@ -69,7 +69,7 @@ local handled, visited = 0, 0
 while KEYS[FIRST_KEY + handled] and work < WORK_MAX do
   local id = idOf(KEYS[FIRST_KEY + handled])
   local job, place = find(id)
-  if job and string.find(places, place, 1, true) then delete(id, job, place) end
+  if isExpected(id, job) and string.find(places, place, 1, true) then delete(id, job, place) end
   while hasLinks and visited < #removed do
     visited = visited + 1
     abandonChildren(removed[visited])

@@ -2,9 +2,11 @@
 --- d dead, w delayed, h held. Returns a digit per job: 1 if this step made it ready, or made it
 --- wait for only its children again. A parent that has lost a child stays dead (flows.lua).
 --- With `h` alone, a job that was delayed when it was held gets its due time back (hold.lua).
---- include step clock state ready
+---
+--- ARGV  the states of expected.lua, `places`, and the ids
+--- include step clock state expected ready
 --- role: drains
-local places, ids = ARGV[2], { unpack(ARGV, 3) }
+local places, ids = ARGV[3], { unpack(ARGV, 4) }
 local reply, moved, states = {}, {}, {}
 local taken = { d = {}, w = {}, h = {} }
 local texts, times = call('HMGET', STATE, unpack(ids)), call('ZMSCORE', DELAYED, unpack(ids))
@@ -13,7 +15,8 @@ for i, id in ipairs(ids) do
   local job, due = parse(texts[i]), tonumber(times[i] or '')
   local place = job and job.place == 'd' and 'd' or due and (due < HELD_UNTIL and 'w' or 'h')
   reply[i] = 0
-  local isWanted = job and place and not moved[id] and string.find(places, place, 1, true)
+  local isWanted = place and not moved[id] and string.find(places, place, 1, true)
+    and isExpected(id, job)
   local children = isWanted and place ~= 'w' and call('HGET', keyOf('links'), ' ' .. id)
   if children then
     local canRun = tonumber(children) < CHILD_LOST / 2

@@ -2,16 +2,18 @@
 --- message is gone, has a running lease, or has changed since the caller read it.
 ---
 --- KEYS  the job
---- ARGV  the SHA-1 of the present payload, and the new payload
+--- ARGV  the states of expected.lua, the SHA-1 of the present payload, and the new payload
 --- include ../../../client/jobs/lua/step
 --- include ../../../client/jobs/lua/clock
 --- include ../../../client/jobs/lua/state
+--- include ../../../client/jobs/lua/expected
 --- include ../../../client/jobs/lua/leaving
 --- role: drains
 local key = KEYS[FIRST_KEY]
-local id, expected, payload = idOf(key), ARGV[2], ARGV[3]
+local id, expected, payload = idOf(key), ARGV[3], ARGV[4]
 local job = parse(call('HGET', STATE, id))
-local stored = job and (job.data ~= '' and sub(job.data, 2) or call('GET', key))
+if not isExpected(id, job) then return done('0') end
+local stored = job.data ~= '' and sub(job.data, 2) or call('GET', key)
 local present, rest = match(stored or '', '^{"payload":(.*)(,"headers":{.*)$')
 if not present or redis.sha1hex(present) ~= expected then return done('0') end
 local token = tokenOf(id, job)

@@ -6,6 +6,7 @@ import { JsonText } from '../../../../src/client/jobs/json-text.js';
 import { HELD_UNTIL } from '../../../../src/client/jobs/lua.js';
 import { moveJobs } from '../../../../src/client/jobs/move.js';
 import { JobQueue, MOVE_TARGET } from '../../../../src/client/jobs/queue.js';
+import { ONLY_IN } from '../../../../src/client/jobs/queue-admin.js';
 import { systemClock } from '../../../../src/platform/clock.js';
 import { SERVERS, type TestServer, type TestStore } from './test-store.js';
 
@@ -305,6 +306,61 @@ describe.each(SERVERS)('an operator on %s', (_, start) => {
     const hold = vi.spyOn(queue.admin, 'hold');
     expect(await moveJobs(queue, other, all)).toEqual(all.map(() => true));
     expect(hold.mock.calls.map(([batch]) => batch.length)).toEqual([20, 10]);
+  });
+
+  it('changes only the jobs that are in the expected state', async () => {
+    const states = ['dead', 'leased', 'held', 'delayed', 'ready'] as const;
+    for (const state of states) {
+      const delayMs = state === 'delayed' ? 60_000 : 0;
+      await queue.enqueue({ id: state, payload: 1, attempts: 1, delayMs });
+    }
+    await queue.nack((await queue.lease())[0]!, { reason: 'failed' });
+    await queue.lease();
+    await queue.admin.hold(['held']);
+    for (const state of states) {
+      const others = states.filter((each) => each !== state);
+      const admin = queue.admin[ONLY_IN]([state]);
+      for (const verb of ['remove', 'runNow', 'hold', 'release'] as const)
+        expect(await admin[verb](others), `${verb} ${state}`).not.toContain(true);
+      expect(await moveJobs(queue, other, others, [state])).not.toContain(true);
+    }
+    for (const state of states)
+      expect(await queue.admin[ONLY_IN]([state]).remove([state])).toEqual([true]);
+  });
+
+  it('takes a due job, and one whose lease has expired, for ready', async () => {
+    await queue.enqueue({ id: 'expired', payload: 1 });
+    await queue.lease({ leaseMs: 400 });
+    await queue.enqueue({ id: 'due', payload: 1, delayMs: 500 });
+    await store.setTime(START + 1_000);
+    expect(await queue.admin[ONLY_IN](['ready']).remove(['expired', 'due'])).toEqual([true, true]);
+  });
+
+  it('does not move a dead job that is retried after the move has listed it', async () => {
+    await queue.enqueue({ id: 'one', payload: 1, attempts: 1 });
+    await queue.nack((await queue.lease())[0]!, { reason: 'failed' });
+    vi.spyOn(queue.admin, 'areAwaited').mockImplementationOnce(async () => {
+      await queue.admin.retry(['one']);
+      return [false];
+    });
+    expect(await moveJobs(queue, other, ['one'], ['dead'])).toEqual([false]);
+    expect(await ids(queue, 'ready')).toEqual(['one']);
+  });
+
+  it('reaches every job of a state although others leave it meanwhile', async () => {
+    await queue.enqueueAll(Array.from({ length: 510 }, () => ({ payload: 1 })));
+    const removed = await queue.admin.eachIn('ready', async (some) => {
+      await queue.lease({ max: 2 });
+      return queue.admin[ONLY_IN](['ready']).remove(some);
+    });
+    expect([removed, await ids(queue, 'ready')]).toEqual([506, []]);
+  });
+
+  it('lists a queue that is paused before its first job', async () => {
+    await queue.admin.pause();
+    expect(await store.redis.smembers('helios:jobs:queues')).toEqual(['a']);
+    await queue.enqueue({ payload: 1 });
+    expect(await queue.lease()).toEqual([]);
   });
 
   it('lists a deleted queue again when it gets a schedule', async () => {

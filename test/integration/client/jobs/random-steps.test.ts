@@ -5,6 +5,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { Rng } from '../../../../src/base/rng.js';
 import type { Lease } from '../../../../src/client/jobs/job.js';
 import { JobQueue } from '../../../../src/client/jobs/queue.js';
+import { ONLY_IN } from '../../../../src/client/jobs/queue-admin.js';
 import { SCALE, sampleOf } from '../../../harness/scale.js';
 import { Model } from './model.js';
 import { SERVERS, type TestServer } from './test-store.js';
@@ -97,11 +98,23 @@ class Trial {
       if (choice < 97) expect(await admin.retry([id])).toEqual([this.#model.retry(id)]);
       else if (choice < 98) expect(await admin.hold([id])).toEqual([this.#model.hold(id)]);
       else if (choice < 99) expect(await admin.release([id])).toEqual([this.#model.unhold(id)]);
-      else {
-        expect(await admin.remove([id])).toEqual([this.#model.jobs.delete(id)]);
-        this.#removed++;
-      }
+      else await this.#remove(by, id);
     }
+  }
+
+  /** Half of the removals expect one of two states. */
+  async #remove(by: number, id: string): Promise<void> {
+    const states = ['ready', 'delayed', 'held', 'leased', 'dead'] as const;
+    const expected = this.#below(2) === 0 ? [this.#pick(states), this.#pick(states)] : undefined;
+    const { place, until } = this.#model.jobs.get(id)!;
+    const isDue = (place === 'delayed' || place === 'leased') && until <= this.#model.now;
+    const isRemoved = expected?.includes(isDue ? 'ready' : place) ?? true;
+    expect(await this.#workers[by]!.queue.admin[ONLY_IN](expected).remove([id])).toEqual([
+      isRemoved,
+    ]);
+    if (!isRemoved) return;
+    this.#model.jobs.delete(id);
+    this.#removed++;
   }
 
   async #enqueue(by: number): Promise<void> {

@@ -1,6 +1,6 @@
-// Deletions that race with a delivery attempt.
+// Changes that race with a delivery attempt, or with another operator.
 
-import { expect, it } from 'vitest';
+import { expect, it, vi } from 'vitest';
 import { JobQueue } from '../../../../src/client/jobs/queue.js';
 import { KeptMail } from '../../../../src/mail/queue/kept-mail.js';
 import { buildJob, type MessageFacts } from '../../../../src/mail/queue/queue.js';
@@ -41,5 +41,26 @@ it.each([{}, { to: 'ann@b.test' }])(
     expect(await control.deleteAll(filter)).toEqual({ changed: 0, active: ['m1'] });
     await clock.advance(2_000);
     expect(await control.deleteAll(filter)).toEqual({ changed: 1, active: [] });
+  },
+);
+
+it.each([
+  ['delete', {}, 'jobs_remove'],
+  ['delete', { to: 'ann@b.test' }, 'mail_replace_payload'],
+  ['hold', {}, 'jobs_hold'],
+] as const)(
+  '%s of %j spares mail that leaves its state at the last moment',
+  async (what, more, name) => {
+    const { store, jobs, control } = await setUp();
+    await jobs.change('m1', { delayMs: 60_000 });
+    const run = store.script.bind(store);
+    const spy = vi.spyOn(store, 'script').mockImplementation(async (...args) => {
+      if (args[0].name !== name) return run(...args);
+      spy.mockRestore();
+      await jobs.admin.hurry(['m1']);
+      return run(...args);
+    });
+    expect(await control.changeAll(what, { ...more, states: ['deferred'], ids: ['m1'] })).toBe(0);
+    expect(await control.show('m1')).toMatchObject({ state: 'incoming', to: { length: 3 } });
   },
 );
