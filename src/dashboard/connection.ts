@@ -1,16 +1,19 @@
-// The dashboard's API client. It starts with the node that served the page, and fails over to the
-// other nodes.
+// The dashboard's API client and its session. members.ts decides which member it talks to.
 
+import type { ApiUser } from '../gateway/api-types.js';
 import { type ActionName, type Request, requestOf } from './actions.js';
+import { members, PAGE_URL, READ_TIMEOUT_MS } from './members.js';
 import { serializeBody } from './payload.js';
 
-const READ_TIMEOUT_MS = 1500;
 /** A longer timeout for writes, which wait for a quorum. */
 const WRITE_TIMEOUT_MS = 30_000;
 /** A mail node may take long, as for the purge of a login. */
 const RELAY_TIMEOUT_MS = 60_000;
 const TOKEN_STORAGE_KEY = 'helios-token';
-const HTTP_UNAVAILABLE = 503;
+const REVOCATION_RETRY_MS = 2000;
+const WHO_AM_I = { path: 'api/v1/auth/me' };
+
+type ApiRequest = Pick<Request, 'path'> & Partial<Request>;
 
 /** An HTTP error response from the API. */
 export class ApiError extends Error {
@@ -26,54 +29,25 @@ export function hasStatus(error: unknown, ...statuses: readonly number[]): boole
 }
 
 class ApiConnection {
-  /** Base URLs with a trailing slash, starting with the current node. */
-  #nodeUrls = [new URL('.', location.href).href];
-  readonly #pageOriginUrl = this.#nodeUrls[0]!;
-  /** The reads that wait for a response, with the node that each has asked. */
-  readonly #pendingReads = new Map<AbortController, string>();
-
   /** The last valid mail token (mail/sealed-changes.tsx). It is kept only in memory. */
   mailToken = '';
 
-  /** Updates the list of failover targets. */
-  know(urls: readonly string[]): void {
-    const others = urls.filter((url) => url !== '').map((url) => new URL('.', url).href);
-    this.#nodeUrls = [...new Set([this.#nodeUrls[0]!, this.#pageOriginUrl, ...others])];
-  }
-
-  /** Rejects with an ApiError, or with a network error if no node is reachable. */
+  /** Rejects with an ApiError, or with another error if no member answers. */
   async get<Answer>(path: string, msMax = READ_TIMEOUT_MS): Promise<Answer> {
-    return (await (await this.#getWithFailover(path, msMax)).json()) as Answer;
+    return (await (await this.#withFailover({ path }, msMax)).json()) as Answer;
   }
 
   async text(path: string): Promise<string> {
-    return (await this.#getWithFailover(path, READ_TIMEOUT_MS)).text();
+    return (await this.#withFailover({ path }, READ_TIMEOUT_MS)).text();
   }
 
   /** Downloads a file, with a longer timeout. */
   async file(path: string): Promise<Blob> {
-    return (await this.#getWithFailover(path, WRITE_TIMEOUT_MS)).blob();
+    return (await this.#withFailover({ path }, WRITE_TIMEOUT_MS)).blob();
   }
 
-  async #getWithFailover(path: string, msMax: number): Promise<Response> {
-    let failure: unknown;
-    for (const node of this.#nodeUrls) {
-      const read = new AbortController();
-      this.#pendingReads.set(read, node);
-      try {
-        const signal = AbortSignal.any([read.signal, AbortSignal.timeout(msMax)]);
-        const answer = await this.#request(node, { path }, signal);
-        this.#preferNode(node);
-        return answer;
-      } catch (error) {
-        // Fail over on 503, which a node returns while it is starting.
-        if (error instanceof ApiError && error.status !== HTTP_UNAVAILABLE) throw error;
-        failure ??= error;
-      } finally {
-        this.#pendingReads.delete(read);
-      }
-    }
-    throw failure;
+  async #withFailover(request: ApiRequest, msMax: number): Promise<Response> {
+    return checked(await members.ask((url, signal) => sendInSession(url, request, signal), msMax));
   }
 
   /** Performs an action on the current node, or on the member with the URL `node`. */
@@ -91,28 +65,44 @@ class ApiConnection {
     return this.#post(request, undefined, RELAY_TIMEOUT_MS);
   }
 
+  async user(): Promise<ApiUser> {
+    return keepToken(await this.get<ApiUser>(WHO_AM_I.path));
+  }
+
   async logIn(credentials: Readonly<Record<string, string>>): Promise<void> {
     this.mailToken = '';
     const request = { method: 'POST', path: 'api/v1/auth/login', body: credentials };
-    const { token } = await this.#post<{ token: string }>(request);
-    sessionStorage.setItem(TOKEN_STORAGE_KEY, token);
+    // Only the node that has issued a code accepts it.
+    if ('code' in credentials) keepToken(await this.#post<ApiUser>(request, PAGE_URL));
+    else keepToken(await (await this.#withFailover(request, WRITE_TIMEOUT_MS)).json());
   }
 
-  async logOut(): Promise<void> {
+  /** Removes the session from this tab, and its cookie from the browser. */
+  async forgetSession(): Promise<void> {
+    const request = { method: 'DELETE', path: 'api/v1/auth/cookie' };
+    await send(PAGE_URL, request, AbortSignal.timeout(READ_TIMEOUT_MS), null).catch(() => {});
     this.mailToken = '';
-    await this.#post({ method: 'POST', path: 'api/v1/auth/logout', body: {} });
     sessionStorage.removeItem(TOKEN_STORAGE_KEY);
   }
 
+  /** Retries until the cluster has revoked the current session. */
+  async revokeSession(): Promise<void> {
+    const token = sessionStorage.getItem(TOKEN_STORAGE_KEY);
+    const request = { method: 'POST', path: 'api/v1/auth/logout', body: {} };
+    const revoke = (url: string, signal: AbortSignal) => send(url, request, signal, token);
+    for (;;) {
+      const answer = await members.ask(revoke, WRITE_TIMEOUT_MS).catch(() => null);
+      if (answer?.ok || answer?.status === 401) return;
+      await new Promise((resolve) => setTimeout(resolve, REVOCATION_RETRY_MS));
+    }
+  }
+
   /** Never retries on another node, because the action may already have been applied. */
-  async #post<Answer>(
-    request: Request,
-    node = this.#nodeUrls[0]!,
-    msMax = WRITE_TIMEOUT_MS,
-  ): Promise<Answer> {
+  async #post<Answer>(request: Request, node?: string, msMax = WRITE_TIMEOUT_MS): Promise<Answer> {
+    const url = new URL('.', node ?? (await members.choose(msMax))).href;
+    if (node !== undefined) await members.verify(url, AbortSignal.timeout(msMax));
     try {
-      const signal = AbortSignal.timeout(msMax);
-      const answer = await this.#request(new URL('.', node).href, request, signal);
+      const answer = await checked(await sendInSession(url, request, AbortSignal.timeout(msMax)));
       return (await answer.json()) as Answer;
     } catch (error) {
       if (error instanceof ApiError) throw error;
@@ -120,12 +110,16 @@ class ApiConnection {
     }
   }
 
-  /** Yields the events of a stream until it ends. Rejects like `get`. */
+  /** Yields the events of a stream until it ends, or the page leaves its member. */
   async *events(
     path: string,
-    signal: AbortSignal,
+    stop: AbortSignal,
+    onOpen: () => void,
   ): AsyncGenerator<{ type: string; data: unknown }> {
-    const answer = await this.#request(this.#nodeUrls[0]!, { path }, signal);
+    const url = await members.choose(READ_TIMEOUT_MS);
+    const signal = AbortSignal.any([stop, members.left]);
+    const answer = await checked(await sendInSession(url, { path }, signal));
+    onOpen();
     const reader = answer.body!.pipeThrough(new TextDecoderStream()).getReader();
     let text = '';
     for (;;) {
@@ -141,42 +135,44 @@ class ApiConnection {
       }
     }
   }
+}
 
-  /** Reads that still wait for the previous node fail over too, however long their timeout is. */
-  #preferNode(node: string): void {
-    const [previous] = this.#nodeUrls;
-    if (node === previous) return;
-    this.#nodeUrls = [...new Set([node, ...this.#nodeUrls])];
-    for (const [read, asked] of this.#pendingReads) if (asked === previous) read.abort();
-  }
+/** A cookie reaches only the page's own host, so a tab needs the token for the other members. */
+function keepToken(user: ApiUser): ApiUser {
+  if (user.token !== undefined) sessionStorage.setItem(TOKEN_STORAGE_KEY, user.token);
+  return user;
+}
 
-  async #request(
-    node: string,
-    request: Pick<Request, 'path'> & Partial<Request>,
-    signal: AbortSignal,
-  ): Promise<Response> {
-    const { method = 'GET', path, body } = request;
-    const token = sessionStorage.getItem(TOKEN_STORAGE_KEY);
-    const answer = await fetch(new URL(path, node), {
-      method,
-      headers: {
-        ...(body === undefined ? {} : { 'content-type': 'application/json' }),
-        ...(token === null ? {} : { authorization: `Bearer ${token}` }),
-      },
-      ...(body === undefined ? {} : { body: serializeBody(body) }),
-      signal,
-    });
-    if (answer.ok) return answer;
-    if (answer.status === 401 && token !== null) {
-      // The token has expired. Retry without it, because a cookie may hold a newer session.
-      sessionStorage.removeItem(TOKEN_STORAGE_KEY);
-      return this.#request(node, request, signal);
-    }
-    const { error } = (await answer.json().catch(() => ({}))) as { error?: string };
-    // Strip the machine-readable error code.
-    const text = error?.replace(/^[A-Z]+ (?=[A-Z])/, '');
-    throw new ApiError(answer.status, text ?? `the node answered ${answer.status}`);
-  }
+function send(url: string, request: ApiRequest, signal: AbortSignal, token: string | null) {
+  const { method = 'GET', path, body } = request;
+  return fetch(new URL(path, url), {
+    method,
+    headers: {
+      ...(body === undefined ? {} : { 'content-type': 'application/json' }),
+      ...(token === null ? {} : { authorization: `Bearer ${token}` }),
+    },
+    ...(body === undefined ? {} : { body: serializeBody(body) }),
+    signal,
+  });
+}
+
+async function sendInSession(url: string, request: ApiRequest, signal: AbortSignal) {
+  const token = sessionStorage.getItem(TOKEN_STORAGE_KEY);
+  const answer = await send(url, request, signal, token);
+  if (answer.status !== 401 || token === null) return answer;
+  // The token has expired, but the cookie may hold a newer session.
+  if (sessionStorage.getItem(TOKEN_STORAGE_KEY) === token) sessionStorage.removeItem(TOKEN_STORAGE_KEY);
+  const user = await send(url, WHO_AM_I, signal, null);
+  if (!user.ok) return answer;
+  return send(url, request, signal, keepToken(await user.json()).token ?? null);
+}
+
+async function checked(answer: Response): Promise<Response> {
+  if (answer.ok) return answer;
+  const { error } = (await answer.json().catch(() => ({}))) as { error?: string };
+  // Strip the machine-readable error code.
+  const text = error?.replace(/^[A-Z]+ (?=[A-Z])/, '');
+  throw new ApiError(answer.status, text ?? `the node answered ${answer.status}`);
 }
 
 export const api = new ApiConnection();

@@ -7,13 +7,12 @@
 import { render } from 'preact';
 import { ActivityPage } from './activity/activity-page.js';
 import { ClusterPage } from './cluster/cluster-page.js';
-import { api } from './connection.js';
 import { JobsPage } from './jobs/jobs-page.js';
 import { KeysPage } from './keys/keys-page.js';
 import { MailPage } from './mail/mail-page.js';
 import { OverviewPage } from './overview/overview-page.js';
 import { App, type DashboardView } from './shell/app.js';
-import { notify } from './shell/notification.js';
+import { redeemLoginCode } from './shell/login.js';
 
 const VIEWS: readonly DashboardView[] = [
   { name: 'overview', title: 'Overview', Page: OverviewPage },
@@ -24,13 +23,7 @@ const VIEWS: readonly DashboardView[] = [
   { name: 'jobs', title: 'Jobs', Page: JobsPage },
 ];
 
-/** Redeems the one-time login code in the URL that `npm start` prints. */
-async function redeemLoginCode(): Promise<void> {
-  const code = /^#code=(.+)$/.exec(location.hash)?.[1];
-  if (code === undefined) return;
-  history.replaceState(null, '', location.pathname);
-  await api.logIn({ code }).catch((error: Error) => notify(error.message));
-}
-
+// A login link that is opened in this tab changes only the fragment.
+addEventListener('hashchange', redeemLoginCode);
 await redeemLoginCode();
 render(<App views={VIEWS} />, document.getElementById('app')!);

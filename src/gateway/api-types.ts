@@ -197,6 +197,19 @@ export interface ApiUser {
   readonly role: 'admin' | 'user' | 'readonly';
   /** Seconds until the token expires; absent without a token. */
   readonly expires_in?: number;
+  /** Present after a login, and if the request was authenticated by its cookie. */
+  readonly token?: string;
+}
+
+/** What a dashboard page needs to choose a member, before and after its login. */
+export interface DashboardMembers {
+  /** A hash of the cluster's ID. */
+  readonly cluster: string;
+  /** The node that answers. */
+  readonly node: string;
+  readonly removed: boolean;
+  /** The members that serve the HTTP API. */
+  readonly members: readonly { readonly id: string; readonly url: string }[];
 }
 
 export interface MailNode {

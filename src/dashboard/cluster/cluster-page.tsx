@@ -35,9 +35,9 @@ function Events() {
   );
   return (
     <Card title="Events">
-      <Loaded from={overview}>
+      <Loaded from={{ ...overview, isStale: overview.isStale || events.isStale }}>
         {() => (
-          <Table columns={eventColumns} items={events} keyOf={({ key }) => key} empty={empty} />
+          <Table columns={eventColumns} items={events.lines} keyOf={({ key }) => key} empty={empty} />
         )}
       </Loaded>
     </Card>

@@ -5,6 +5,7 @@ import type { ClusterDiagnosis } from '../../gateway/diagnosis/diagnosis-types.j
 import { Advice } from '../components/advice.js';
 import { Card, Empty, Loaded } from '../components/card.js';
 import { Icon } from '../components/icon.js';
+import { MemberNotice } from '../components/member-notice.js';
 import { Meter } from '../components/values.js';
 import { shortId } from '../format.js';
 import { useSession } from '../shell/session.js';
@@ -42,18 +43,12 @@ export function OverviewPage() {
 }
 
 /** A partitioned node cannot tell whether the other members still have a quorum. */
-function MinorityNotice({ overview: { answered_by: self, members } }: { overview: Overview }) {
-  const others = members.filter(({ id, url }) => id !== self && /^https?:/.test(url));
+function MinorityNotice({ overview: { answered_by: self } }: { overview: Overview }) {
   return (
-    <p class="notice odd">
+    <MemberNotice>
       This is the view of {self}, which reaches no leader. If {self} is partitioned, the other
       members may still have a quorum. Check them before you act.
-      {others.map(({ id, url }) => (
-        <a key={id} href={url}>
-          {id}
-        </a>
-      ))}
-    </p>
+    </MemberNotice>
   );
 }
 

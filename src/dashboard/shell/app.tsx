@@ -5,14 +5,16 @@ import { useErrorBoundary, useLayoutEffect, useRef, useState } from 'preact/hook
 import type { ApiUser, Overview } from '../../gateway/api-types.js';
 import type { ClusterDiagnosis } from '../../gateway/diagnosis/diagnosis-types.js';
 import { Button } from '../components/controls.js';
-import { type Confirmation, ConfirmDialog } from '../components/dialog.js';
+import { ConfirmDialog } from '../components/dialog.js';
 import { Icon, type IconName } from '../components/icon.js';
-import { ApiError, api, hasStatus } from '../connection.js';
+import { MemberNotice } from '../components/member-notice.js';
+import { api, hasStatus } from '../connection.js';
 import { shortId } from '../format.js';
+import { members, NotMemberError } from '../members.js';
 import { useEvents } from './events.js';
+import { LOGIN, logOut } from './login.js';
 import { UrlContext } from './navigation.js';
-import { notify } from './notification.js';
-import { type Polled, useApi, usePoll } from './polling.js';
+import { type Polled, SilenceContext, usePoll } from './polling.js';
 import { SessionContext } from './session.js';
 import { summaryOf, type Unchecked, withFindings } from './summary.js';
 import { linkTo, parseUrl } from './url.js';
@@ -25,68 +27,51 @@ export interface DashboardView {
 }
 
 const USER_REFRESH_MS = 30_000;
-/** The overview shows the findings. Elsewhere, only the status line counts them. */
-const DIAGNOSIS_REFRESH_MS = { overview: 2000, elsewhere: 10_000 };
+const DIAGNOSIS_REFRESH_MS = 2000;
 /** The node waits several seconds for members that do not answer. */
 const DIAGNOSIS_TIMEOUT_MS = 30_000;
-
-const LOGIN: Confirmation = {
-  title: 'Log in',
-  text: 'Use a cluster account. The initial user is "default", with the password of the Redis port.',
-  verb: 'Log in',
-  fields: [
-    { name: 'username', label: 'User', value: 'default', autocomplete: 'username' },
-    { name: 'password', label: 'Password', type: 'password', autocomplete: 'current-password' },
-  ],
-  run: (credentials) => api.logIn(credentials),
-};
-
-async function loadOverview(): Promise<Overview> {
-  const overview = await api.get<Overview>('v1/overview');
-  api.know(overview.members.filter(({ status }) => status === 'alive').map(({ url }) => url));
-  return overview;
-}
 
 function loadDiagnosis(): Promise<ClusterDiagnosis> {
   return api.get('v1/diagnosis', DIAGNOSIS_TIMEOUT_MS);
 }
 
-function logOut(): void {
-  api.logOut().then(
-    () => location.reload(),
-    (error: Error) => notify(error.message),
-  );
-}
-
 export function App({ views }: { views: readonly DashboardView[] }) {
   const [url, setUrl] = useState(() => parseUrl(location));
   useLayoutEffect(() => addEventListener('hashchange', () => setUrl(parseUrl(location))), []);
-  const me = useApi<ApiUser>('api/v1/auth/me', { everyMs: USER_REFRESH_MS });
-  const overview = usePoll(me.data?.username ?? null, loadOverview);
+  const member = usePoll('member', () => members.check());
+  const me = usePoll('user', () => api.user(), { everyMs: USER_REFRESH_MS });
+  const overview = usePoll(me.data?.username ?? null, () => api.get<Overview>('v1/overview'));
   const events = useEvents(overview.data !== undefined, overview.reload);
-  const error = overview.error ?? (me.data ? undefined : me.error);
+  const error = member.error ?? overview.error ?? (me.data ? undefined : me.error);
   const needsLogin = hasStatus(error, 401);
-  const user = needsLogin ? undefined : me.data;
+  const user = needsLogin || error instanceof NotMemberError ? undefined : me.data;
   const view = views.find(({ name }) => name === url.view) ?? views[0]!;
   const diagnosis = usePoll(user?.username ?? null, loadDiagnosis, {
-    everyMs: DIAGNOSIS_REFRESH_MS[view.name === 'overview' ? 'overview' : 'elsewhere'],
+    everyMs: DIAGNOSIS_REFRESH_MS,
+    // A node of 0.12.0 reports no age.
+    ageOf: ({ age_ms: age = 0 }) => age,
   });
   const isAdmin = user?.role === 'admin';
   const mayWrite = user?.role !== 'readonly';
   return (
     <>
       <Sidebar views={views} current={view} user={user} />
-      <main class={overview.isStale ? 'stale' : undefined}>
+      <main class={overview.isStale || member.isStale ? 'stale' : undefined}>
         <div class="page-head">
           <Heading title={view.title} />
           <StatusLine overview={overview} diagnosis={diagnosis} error={error} />
         </div>
+        {member.error && members.others.length > 0 && (
+          <MemberNotice>This page cannot switch to another member. Open one:</MemberNotice>
+        )}
         <UrlContext.Provider value={url}>
           <SessionContext.Provider value={{ isAdmin, mayWrite, overview, diagnosis, events }}>
-            {user && <Content key={`${view.name} ${user.username}`} view={view} />}
+            <SilenceContext.Provider value={member.isStale}>
+              {user && <Content key={`${view.name} ${user.username}`} view={view} />}
+            </SilenceContext.Provider>
           </SessionContext.Provider>
         </UrlContext.Provider>
-        {overview.data && <p id="answered-by">Answered by {overview.data.answered_by}</p>}
+        {user && overview.data && <p id="answered-by">Answered by {overview.data.answered_by}</p>}
       </main>
       {needsLogin && <ConfirmDialog question={LOGIN} />}
     </>
@@ -169,13 +154,13 @@ function StatusLine({
 }) {
   if (hasStatus(error, 401, 403)) return null;
   const shard = overview?.groups?.[0];
-  const why = error instanceof ApiError ? error.message : 'No node answers';
   const known = overview
     ? withFindings(summaryOf(overview), resultOf(diagnosis))
     : { tone: '', text: 'Connecting to the cluster.' };
   const isOld = isStale || (diagnosis.isStale && known.tone === 'good');
   const current = isOld ? { tone: 'odd', text: `Not up to date: ${known.text}` } : known;
-  const { tone, text } = error ? { tone: 'bad', text: `${why}. Trying again.` } : current;
+  const retry = error instanceof NotMemberError ? '' : ' Trying again.';
+  const { tone, text } = error ? { tone: 'bad', text: `${error.message}.${retry}` } : current;
   return (
     <p id="summary" role="status" class={tone}>
       {shard && `Shard ${shortId(shard.id)}: `}

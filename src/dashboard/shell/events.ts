@@ -1,4 +1,5 @@
-// Follows the stream of cluster events while the browser tab is visible.
+// Follows the stream of cluster events while the browser tab is visible. Each member records events
+// when it observes them, and each stream replays its member's list, so lists are never merged.
 
 import { useLayoutEffect, useState } from 'preact/hooks';
 import { ApiError, api } from '../connection.js';
@@ -15,22 +16,27 @@ export interface EventLine {
   readonly text: string;
 }
 
-/** Returns the newest events first. Calls `onActivity` for each event and on each disconnect. */
-export function useEvents(isAllowed: boolean, onActivity: () => void): readonly EventLine[] {
-  const [lines, setLines] = useState<readonly EventLine[]>([]);
+export interface EventList {
+  /** The newest event comes first. */
+  readonly lines: readonly EventLine[];
+  /** True if the stream of these lines has ended. */
+  readonly isStale: boolean;
+}
+
+const NO_EVENTS: EventList = { lines: [], isStale: false };
+
+/** Calls `onActivity` for each event and on each disconnect. */
+export function useEvents(isAllowed: boolean, onActivity: () => void): EventList {
+  const [list, setList] = useState(NO_EVENTS);
   const isVisible = useVisibility();
   useLayoutEffect(() => {
-    if (!isAllowed) setLines([]);
+    if (!isAllowed) setList(NO_EVENTS);
     if (!isAllowed || !isVisible) return;
     const stop = new AbortController();
-    const onEvent = (event: DashboardEvent): void => {
-      setLines((before) => withEvent(before, event));
-      onActivity();
-    };
-    void follow(stop.signal, onEvent, onActivity);
+    void follow(stop.signal, setList, onActivity);
     return () => stop.abort();
   }, [isAllowed, isVisible]);
-  return lines;
+  return list;
 }
 
 function useVisibility(): boolean {
@@ -44,29 +50,30 @@ function useVisibility(): boolean {
   return isVisible;
 }
 
-function withEvent(lines: readonly EventLine[], event: DashboardEvent): readonly EventLine[] {
-  const text = describeEvent(event);
-  const time = Number(event.data.time);
-  // Each new stream replays recent events, and nodes observe an event at slightly different times.
-  const key = `${Math.floor(time / 1000)} ${text}`;
-  if (text === null || lines.some((line) => line.key === key)) return lines;
-  return [{ key, time, text }, ...lines].sort((a, b) => b.time - a.time).slice(0, EVENTS_MAX);
-}
-
 async function follow(
   signal: AbortSignal,
-  onEvent: (event: DashboardEvent) => void,
-  onDisconnect: () => void,
+  setList: (change: (before: EventList) => EventList) => void,
+  onActivity: () => void,
 ): Promise<void> {
+  let count = 0;
   while (!signal.aborted) {
     let pause = RECONNECT_MS;
     try {
-      for await (const event of api.events('v1/events', signal)) onEvent(event as DashboardEvent);
+      for await (const each of api.events('v1/events', signal, () => setList(() => NO_EVENTS))) {
+        const event = each as DashboardEvent;
+        const text = describeEvent(event);
+        onActivity();
+        if (text === null) continue;
+        const line = { key: String(count++), time: Number(event.data.time), text };
+        setList(({ lines }) => ({ lines: [line, ...lines].slice(0, EVENTS_MAX), isStale: false }));
+      }
     } catch (error) {
       // The status line reports connection errors.
       if (error instanceof ApiError) pause = ERROR_RETRY_MS;
     }
-    onDisconnect();
+    if (signal.aborted) return;
+    setList(({ lines }) => ({ lines, isStale: true }));
+    onActivity();
     await new Promise((resolve) => setTimeout(resolve, pause));
   }
 }

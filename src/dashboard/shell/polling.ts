@@ -1,13 +1,19 @@
 // Loads data for a component while it is mounted and the browser tab is visible.
 
-import { useLayoutEffect, useRef, useState } from 'preact/hooks';
+import { createContext } from 'preact';
+import { useContext, useLayoutEffect, useRef, useState } from 'preact/hooks';
 import { api, hasStatus } from '../connection.js';
 
 const INTERVAL_MS = 1000;
 /** A refresh that takes longer marks the data as stale. With the pause before it, that is under 5 s. */
 const OVERDUE_MS = 2500;
+/** Data that reports its age is stale from this age on. */
+const AGE_MS_MAX = 4800;
 const ERROR_RETRY_MS = 2000;
 const DENIED_RETRY_MS = 30_000;
+
+/** True while no member answers. All data is then stale, however rarely it is refreshed. */
+export const SilenceContext = createContext(false);
 
 export interface Polled<Data> {
   /** Undefined while loading. It survives a failed refresh, unless access was denied. */
@@ -25,11 +31,13 @@ interface PollResult<Data> {
   readonly isOverdue?: boolean;
 }
 
-interface PollOptions {
+interface PollOptions<Data> {
   /** The pause between requests. With 0, only actions and `reload` refresh the data. */
   readonly everyMs?: number;
   /** The previous data stays visible while a new key loads, if this value is unchanged. */
   readonly scope?: string;
+  /** The age in ms of data that the node collects from others. It counts towards `everyMs`. */
+  readonly ageOf?: (data: Data) => number;
 }
 
 const activePollers = new Set<Poller>();
@@ -81,21 +89,26 @@ function retryDelay(error: unknown): number {
 export function usePoll<Data>(
   key: string | null,
   load: () => Promise<Data>,
-  options: PollOptions = {},
+  options: PollOptions<Data> = {},
 ): Polled<Data> {
-  const { everyMs = INTERVAL_MS, scope = key } = options;
+  const { everyMs = INTERVAL_MS, scope = key, ageOf } = options;
   const [result, setResult] = useState<PollResult<Data>>({});
   const current = useRef<Poller | null>(null);
   useLayoutEffect(() => {
     if (key === null) return;
-    const poller = new Poller(async () => {
-      const watchdog = setTimeout(() => {
-        if (activePollers.has(poller)) setResult((before) => ({ ...before, isOverdue: true }));
-      }, OVERDUE_MS);
+    let expiry = 0;
+    const markOverdue = (): void => {
+      if (activePollers.has(poller)) setResult((before) => ({ ...before, isOverdue: true }));
+    };
+    const poller: Poller = new Poller(async () => {
+      const watchdog = setTimeout(markOverdue, OVERDUE_MS);
       try {
         const data = await load();
         if (activePollers.has(poller)) setResult({ scope, data });
-        return everyMs;
+        if (ageOf === undefined) return everyMs;
+        clearTimeout(expiry);
+        expiry = setTimeout(markOverdue, AGE_MS_MAX - ageOf(data));
+        return Math.max(1, everyMs - ageOf(data));
       } catch (error) {
         if (!activePollers.has(poller)) return 0;
         setResult((before) => {
@@ -113,14 +126,15 @@ export function usePoll<Data>(
     return () => void activePollers.delete(poller);
   }, [key, everyMs]);
   const { data, error, isOverdue = false } = result.scope === scope ? result : {};
-  const isStale = data !== undefined && (isOverdue || error !== undefined);
+  const isSilent = useContext(SilenceContext);
+  const isStale = data !== undefined && (isOverdue || isSilent || error !== undefined);
   return { data, error, isStale, reload: () => current.current?.reload() };
 }
 
 /** Polls a GET route. After `timeoutMs`, the request fails over to another node. */
 export function useApi<Data>(
   path: string | null,
-  options: PollOptions & { readonly timeoutMs?: number } = {},
+  options: PollOptions<Data> & { readonly timeoutMs?: number } = {},
 ): Polled<Data> {
   return usePoll(path, () => api.get<Data>(path!, options.timeoutMs), options);
 }

@@ -4,7 +4,7 @@ import { createContext } from 'preact';
 import { useContext } from 'preact/hooks';
 import type { Overview } from '../../gateway/api-types.js';
 import type { ClusterDiagnosis } from '../../gateway/diagnosis/diagnosis-types.js';
-import type { EventLine } from './events.js';
+import type { EventList } from './events.js';
 import type { Polled } from './polling.js';
 
 /** The flags only hide buttons. The nodes enforce the user's ACL. */
@@ -13,7 +13,7 @@ export interface DashboardSession {
   readonly mayWrite: boolean;
   readonly overview: Polled<Overview>;
   readonly diagnosis: Polled<ClusterDiagnosis>;
-  readonly events: readonly EventLine[];
+  readonly events: EventList;
 }
 
 export const SessionContext = createContext<DashboardSession | null>(null);

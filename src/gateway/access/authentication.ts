@@ -19,6 +19,8 @@ import type { Token, Tokens } from './tokens.js';
 export interface ApiCaller extends Login {
   /** Null unless the caller authenticated with a token. */
   readonly token: Token | null;
+  /** The token's text. Set only if the caller authenticated with the cookie. */
+  readonly cookie?: string;
   /** Signs a response. Set only if the caller authenticated with a password proof. */
   readonly prove?: (answer: string) => string;
 }
@@ -62,7 +64,7 @@ export class Authentication {
     if (header !== undefined) return this.#identifyByHeader(request, header);
     const cookie = cookieOf(request);
     const found = cookie && (await this.#findWithRetry(() => this.#callerForToken(cookie)));
-    return found || this.#identifyAnonymous(request, cookie !== null);
+    return found ? { ...found, cookie } : this.#identifyAnonymous(request, cookie !== null);
   }
 
   /** Rejects with an HttpError if the credentials are wrong or the client is throttled. */

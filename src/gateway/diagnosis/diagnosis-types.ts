@@ -70,4 +70,6 @@ export interface ClusterDiagnosis {
   readonly shards: readonly DiagnosedShard[];
   /** Null without mail, or if the queue cannot be read. */
   readonly mail: MailQueueFigures | null;
+  /** The time since the members were asked. */
+  readonly age_ms: number;
 }

@@ -22,15 +22,18 @@ import { InternalClient } from '../internal-client.js';
 import type { ClusterDiagnosis, DiagnosedShard, MemberResources } from './diagnosis-types.js';
 import { mailQueueFigures } from './mail-queue.js';
 import { type AskMember, REPLY_TIMEOUT_MS, replyTexts } from './member-link.js';
-import { type PolledCluster, type PolledShard, pollCluster } from './survey.js';
+import { checkSlots, type PolledCluster, type PolledShard, pollCluster } from './survey.js';
 
 /** The largest fraction of time to spend polling the members. */
 const DUTY_CYCLE = 0.25;
+/** A poll is slow when a member has just stopped answering, so a slow poll must not be kept long. */
+const MEMBERS_TTL_MS_MAX = 2000;
 
 export class Doctor {
   readonly #server: RespServer;
   readonly #client: InternalClient;
   readonly #cluster: CachedValue<PolledCluster>;
+  readonly #slotFindings: CachedValue<readonly Finding[]>;
 
   constructor(server: RespServer) {
     this.#server = server;
@@ -38,13 +41,18 @@ export class Doctor {
     const askSelf: AskMember = (...words) => this.#client.call(...words).then(replyTexts);
     this.#cluster = new CachedValue(server.clock, () => pollCluster(server, askSelf), {
       dutyCycle: DUTY_CYCLE,
+      maxTtlMs: MEMBERS_TTL_MS_MAX,
+      version: () => server.group.leaderId,
+    });
+    this.#slotFindings = new CachedValue(server.clock, () => checkSlots(server), {
+      dutyCycle: DUTY_CYCLE,
       version: () => server.group.leaderId,
     });
   }
 
   /** `store` runs commands as `user`. */
   async diagnose(user: User, store: JobStore, namespace: string): Promise<ClusterDiagnosis> {
-    const { shards, slotFindings } = await this.#cluster.get();
+    const [{ shards, askedAt }, slotFindings] = await Promise.all([this.#cluster.get(), this.#slotFindings.get()]);
     const bounded: JobStore = {
       ...store,
       command: (...words) => within(this.#server.clock, store.command(...words), REPLY_TIMEOUT_MS),
@@ -69,6 +77,7 @@ export class Doctor {
         );
       }),
       mail: queue,
+      age_ms: Math.round(this.#server.clock.monotonic() - askedAt),
     };
   }
 

@@ -30,12 +30,14 @@ export interface PolledShard {
 export interface PolledCluster {
   /** This node's shard comes first. */
   readonly shards: readonly PolledShard[];
-  readonly slotFindings: readonly Finding[];
+  /** When the poll began, in monotonic ms. */
+  readonly askedAt: number;
 }
 
 /** `askSelf` runs a command on this node. */
 export async function pollCluster(server: Server, askSelf: AskMember): Promise<PolledCluster> {
   const { clock, group } = server;
+  const askedAt = clock.monotonic();
   const pollOwn = async () => pollOwnMembers(server, await askSelf('RAFT.LISTPEERS'));
   const shards = Shards.of(server);
   const { map, isRemoved } = group.machine.slots;
@@ -44,7 +46,7 @@ export async function pollCluster(server: Server, askSelf: AskMember): Promise<P
     const shardStatus = isRemoved ? await checkStatus(askSelf) : [];
     return {
       shards: [{ id: '', slots: isRemoved ? 0 : SLOTS, view, shardStatus }],
-      slotFindings: [],
+      askedAt,
     };
   }
   const own = shards.place;
@@ -65,12 +67,17 @@ export async function pollCluster(server: Server, askSelf: AskMember): Promise<P
       shardStatus: (await status) ?? [],
     };
   };
-  const surveySlots = () => Promise.all(all.map((shard) => pollSlots(shards, shard)));
-  const [polled, found] = await Promise.all([
-    Promise.all(all.map(pollShard)),
-    slotFindings(surveySlots, clock),
-  ]);
-  return { shards: polled, slotFindings: found };
+  return { shards: await Promise.all(all.map(pollShard)), askedAt };
+}
+
+/** Takes several seconds while slots migrate. */
+export async function checkSlots(server: Server): Promise<Finding[]> {
+  const shards = Shards.of(server);
+  const { map, isRemoved } = server.group.machine.slots;
+  if (shards === null || map === null || isRemoved) return [];
+  const all = [shards.place, ...map.shards.values()];
+  const survey = () => Promise.all(all.map((shard) => pollSlots(shards, shard)));
+  return slotFindings(survey, server.clock);
 }
 
 async function checkStatus(ask: AskMember): Promise<Finding[]> {

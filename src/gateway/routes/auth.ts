@@ -78,21 +78,36 @@ export const authRoutes: readonly Route[] = [
   ),
   route(
     {
+      method: 'DELETE',
+      path: '/api/v1/auth/cookie',
+      permission: 'public',
+      summary: 'Deletes the session cookie without revoking its token; needs no quorum',
+    },
+    ({ request, services: { authentication } }) => {
+      authentication.refuseCrossSite(request);
+      return json(200, { success: true }, { 'set-cookie': sessionCookie(request, '', 0) });
+    },
+  ),
+  route(
+    {
       method: 'GET',
       path: '/api/v1/auth/me',
       permission: 'login',
-      summary: 'Returns the current user and their permissions',
+      summary: 'Returns the current user and their role, and the token of a session cookie',
     },
     ({ caller, server }) => {
-      const { user, token } = caller!;
+      const { user, token, cookie } = caller!;
       const ms = token === null ? 0 : token.expires - server.group.now();
       const expires = token === null ? {} : { expires_in: Math.floor(ms / 1000) };
-      return { username: nameOf(user), role: roleOf(server, user), ...expires } satisfies ApiUser;
+      const me: ApiUser = { username: nameOf(user), role: roleOf(server, user), ...expires };
+      if (cookie === undefined) return me;
+      // A browser sends the cookie only to this host, so the page needs the token to fail over.
+      return json(200, { ...me, token: cookie }, { 'cache-control': 'no-store' });
     },
   ),
 ];
 
-/** The session cookie, hidden from scripts and from cross-site requests. */
+/** The session cookie, hidden from other ports' scripts and from cross-site requests. */
 function sessionCookie({ connection }: HttpRequest, token: string, seconds: number): string {
   const secure = connection.encrypted ? '; Secure' : '';
   return `${TOKEN_COOKIE}=${token}; Path=/; Max-Age=${seconds}; HttpOnly; SameSite=Strict${secure}`;

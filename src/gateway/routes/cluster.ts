@@ -1,7 +1,9 @@
 // RivetQ-compatible cluster routes. Any node accepts changes.
 
 import { z } from 'zod';
+import { HttpError } from '../../platform/http.js';
 import { eventStream } from '../../service/response.js';
+import type { Server } from '../../store/server/server.js';
 import { mayRun } from '../access/roles.js';
 import { membersOf } from '../member-view.js';
 import { changeMembers } from '../membership.js';
@@ -10,6 +12,13 @@ import { shardingOf } from '../sharding.js';
 import { namespace } from './mail.js';
 
 const readSpec = { method: 'GET', permission: 'raft.status' } as const;
+
+/** A removed node reaches no leader, and would report a working cluster as down. */
+async function unlessRemoved<View>({ group }: Server, collecting: Promise<View>): Promise<View> {
+  const view = await collecting;
+  if (!group.removed) return view;
+  throw new HttpError(503, `${group.status().nodeId} was removed from the cluster`);
+}
 
 const readRoutes: readonly Route[] = [
   route(
@@ -42,7 +51,7 @@ const readRoutes: readonly Route[] = [
       path: '/v1/overview',
       summary: 'All members with their load, memory, disk and latencies; at most a second old',
     },
-    ({ services }) => services.overview.get(),
+    ({ server, services }) => unlessRemoved(server, services.overview.get()),
   ),
   route(
     {
@@ -54,7 +63,8 @@ const readRoutes: readonly Route[] = [
     (call) => {
       const { authorization, doctor, mail } = call.services;
       const { user } = authorization.check(call.caller!, 'info');
-      return doctor.diagnose(user, mail.storeForCaller(call), call.input.namespace);
+      const diagnosis = doctor.diagnose(user, mail.storeForCaller(call), call.input.namespace);
+      return unlessRemoved(call.server, diagnosis);
     },
   ),
   route(

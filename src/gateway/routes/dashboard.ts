@@ -1,10 +1,13 @@
-// Serves the dashboard's static files. They are public, since all data comes from other routes.
+// Serves the dashboard's static files, and the members that a page may fail over to. Both are public,
+// since a page needs them for its login.
 
 import { z } from 'zod';
+import { sha256 } from '../../platform/checksum.js';
 import { HttpError } from '../../platform/http.js';
 import { type PageFile, readPageFiles } from '../../platform/page-files.js';
 import { Response } from '../../service/response.js';
 import type { Server } from '../../store/server/server.js';
+import type { DashboardMembers } from '../api-types.js';
 import { type Call, type Route, route } from '../route.js';
 
 /** Matches gzip in Accept-Encoding, unless `q=0` refuses it. */
@@ -34,6 +37,24 @@ export const dashboardRoutes: readonly Route[] = [
       input: z.object({ file: z.string() }),
     },
     (call) => sendFile(call.input.file, call),
+  ),
+  route(
+    {
+      method: 'GET',
+      path: '/v1/dashboard/members',
+      permission: 'public',
+      summary: 'The members that the dashboard may switch to',
+    },
+    ({ request, server: { group }, services }): DashboardMembers => {
+      services.authentication.refuseCrossSite(request);
+      const { clusterId, members } = group.membership();
+      return {
+        cluster: sha256(clusterId),
+        node: group.status().nodeId,
+        removed: group.removed,
+        members: members.flatMap(({ id, httpUrl: url }) => (url === '' ? [] : [{ id, url }])),
+      };
+    },
   ),
 ];
 
