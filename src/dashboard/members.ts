@@ -19,15 +19,16 @@ class MemberChoice {
   #isVerified = false;
   #known: DashboardMembers | undefined;
   #leaving = new AbortController();
+  /** The ID of the node that served the page. */
+  pageNode = '';
 
   /** Aborts when the page leaves the current member. */
   get left(): AbortSignal {
     return this.#leaving.signal;
   }
 
-  /** The members other than the current one. */
-  get others(): DashboardMembers['members'] {
-    return this.#known?.members.filter(({ id }) => id !== this.#known?.node) ?? [];
+  get all(): DashboardMembers['members'] {
+    return this.#known?.members ?? [];
   }
 
   /** Checks that the current member still answers, and fails over if it does not. */
@@ -78,11 +79,9 @@ class MemberChoice {
 
   /** Rejects unless a member of this cluster answers at `url`. Sends no token. */
   async verify(url: string, signal = AbortSignal.timeout(READ_TIMEOUT_MS)): Promise<void> {
-    const answer = await fetch(new URL('v1/dashboard/members', url), { signal });
-    // The page's own node may refuse this client, or run 0.12.0. The next request reports that.
-    if (url === PAGE_URL && !answer.ok && answer.status < 500) return;
-    if (!answer.ok) throw new Error(`${url} answered ${answer.status}`);
-    const found = (await answer.json()) as DashboardMembers;
+    const found = await this.#describe(url, signal);
+    if (found === null) return;
+    if (url === PAGE_URL) this.pageNode = found.node;
     if (url !== PAGE_URL && found.cluster !== this.#known?.cluster)
       throw new NotMemberError(`${url} is not a member of this cluster`);
     // A node that is still starting lists no members.
@@ -91,8 +90,26 @@ class MemberChoice {
     if (url === this.#url) this.#isVerified = true;
   }
 
+  /** Null if the page's own node refuses this client, which the next request reports. */
+  async #describe(url: string, signal: AbortSignal): Promise<DashboardMembers | null> {
+    const target = new URL('v1/dashboard/members', url);
+    const answer = await fetch(target, { signal }).catch(async (error: unknown) => {
+      if (url !== this.#url || url === PAGE_URL) throw error;
+      // Browsers report a refused origin like a node that is down, except in this mode.
+      await fetch(target, { signal, mode: 'no-cors' });
+      throw new NotMemberError(`${this.#known?.node} no longer accepts pages of ${this.pageNode}`);
+    });
+    if (answer.ok) return answer.json();
+    if (url === PAGE_URL && answer.status < 500) return null;
+    if (answer.status !== 404) throw new Error(`${url} answered ${answer.status}`);
+    // A member of 0.12.0 lacks the route. The salt of its challenge is the same hash.
+    const { salt } = await (await fetch(new URL('api/v1/auth/challenge', url), { signal })).json();
+    const node = this.all.find((each) => new URL(each.url).href === url)?.id ?? url;
+    return { cluster: salt, node, removed: false, members: this.all };
+  }
+
   #next(tried: ReadonlySet<string>): string | undefined {
-    const others = this.others.map(({ url }) => new URL('.', url).href);
+    const others = this.all.flatMap(({ id, url }) => (id === this.pageNode ? [] : new URL(url).href));
     return [this.#url, PAGE_URL, ...others].find((url) => !tried.has(url));
   }
 

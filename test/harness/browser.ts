@@ -7,9 +7,10 @@ import { hasPrograms } from './programs.js';
 
 export const HAS_BROWSER = hasPrograms('chromium');
 
-export function openBrowser(): Promise<Browser> {
+/** `executablePath` is a script that starts Chromium, for example on another host. */
+export function openBrowser(executablePath?: string): Promise<Browser> {
   const path = execFileSync('sh', ['-c', 'command -v chromium'], { encoding: 'utf8' });
-  return chromium.launch({ executablePath: path.trim() });
+  return chromium.launch({ executablePath: executablePath ?? path.trim() });
 }
 
 export interface MonitoredPage {

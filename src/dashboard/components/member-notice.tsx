@@ -3,11 +3,12 @@
 import type { ComponentChildren } from 'preact';
 import { members } from '../members.js';
 
-export function MemberNotice({ children }: { children: ComponentChildren }) {
+export function MemberNotice({ about, children }: { about: string; children: ComponentChildren }) {
+  const others = members.all.filter(({ id, url }) => id !== about && /^https?:/.test(url));
   return (
     <p class="notice odd">
       {children}
-      {members.others.map(({ id, url }) => (
+      {others.map(({ id, url }) => (
         <a key={id} href={`${url}/${location.hash}`}>
           {id}
         </a>

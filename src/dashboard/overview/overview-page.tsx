@@ -45,7 +45,7 @@ export function OverviewPage() {
 /** A partitioned node cannot tell whether the other members still have a quorum. */
 function MinorityNotice({ overview: { answered_by: self } }: { overview: Overview }) {
   return (
-    <MemberNotice>
+    <MemberNotice about={self}>
       This is the view of {self}, which reaches no leader. If {self} is partitioned, the other
       members may still have a quorum. Check them before you act.
     </MemberNotice>

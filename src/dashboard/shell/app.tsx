@@ -61,8 +61,8 @@ export function App({ views }: { views: readonly DashboardView[] }) {
           <Heading title={view.title} />
           <StatusLine overview={overview} diagnosis={diagnosis} error={error} />
         </div>
-        {member.error && members.others.length > 0 && (
-          <MemberNotice>This page cannot switch to another member. Open one:</MemberNotice>
+        {member.error && members.all.length > 1 && (
+          <MemberNotice about={members.pageNode}>This page cannot switch to another member. Open one:</MemberNotice>
         )}
         <UrlContext.Provider value={url}>
           <SessionContext.Provider value={{ isAdmin, mayWrite, overview, diagnosis, events }}>

@@ -107,7 +107,7 @@ export const authRoutes: readonly Route[] = [
   ),
 ];
 
-/** The session cookie, hidden from other ports' scripts and from cross-site requests. */
+/** The session cookie, which cross-site requests do not carry. */
 function sessionCookie({ connection }: HttpRequest, token: string, seconds: number): string {
   const secure = connection.encrypted ? '; Secure' : '';
   return `${TOKEN_COOKIE}=${token}; Path=/; Max-Age=${seconds}; HttpOnly; SameSite=Strict${secure}`;

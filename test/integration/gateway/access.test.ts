@@ -84,6 +84,25 @@ describe('with a password', () => {
     expect(await statusOf({ cookie, origin: 'http://evil.example' })).toBe(403);
   });
 
+  it('returns the token of a cookie only to its own pages, which can also delete the cookie', async () => {
+    const bearer = await logIn('ann');
+    const token = bearer.authorization!.slice('Bearer '.length);
+    const cookie = `helios_token=${token}`;
+    const me = await gateway.call('GET', ME, undefined, { cookie });
+    expect([me.body.token, me.headers.get('cache-control')]).toEqual([token, 'no-store']);
+    expect((await gateway.call('GET', ME, undefined, bearer)).body).not.toHaveProperty('token');
+    const deleted = await gateway.call('DELETE', '/api/v1/auth/cookie');
+    expect(deleted.headers.get('set-cookie')).toMatch(/^helios_token=;.* Max-Age=0;/);
+    const foreign = { cookie, origin: 'http://other.example' };
+    for (const [method, path] of [
+      ['GET', ME],
+      ['GET', '/v1/dashboard/members'],
+      ['DELETE', '/api/v1/auth/cookie'],
+    ] as const) {
+      expect((await gateway.call(method, path, undefined, foreign)).status).toBe(403);
+    }
+  });
+
   it('accepts a login code only once', async () => {
     const { body } = await gateway.call('POST', '/api/v1/auth/code', {}, gateway.user('ann'));
     const login = (): Promise<GatewayResponse> =>
