@@ -161,7 +161,8 @@ async function sendInSession(url: string, request: ApiRequest, signal: AbortSign
   const answer = await send(url, request, signal, token);
   if (answer.status !== 401 || token === null) return answer;
   // The token has expired, but the cookie may hold a newer session.
-  if (sessionStorage.getItem(TOKEN_STORAGE_KEY) === token) sessionStorage.removeItem(TOKEN_STORAGE_KEY);
+  if (sessionStorage.getItem(TOKEN_STORAGE_KEY) === token)
+    sessionStorage.removeItem(TOKEN_STORAGE_KEY);
   const user = await send(url, WHO_AM_I, signal, null);
   if (!user.ok) return answer;
   return send(url, request, signal, keepToken(await user.json()).token ?? null);

@@ -55,7 +55,10 @@ class MemberChoice {
       tried.add(url);
       const isCurrent = url === this.#url;
       // A read that waits for a member that the page leaves fails over, whatever its timeout is.
-      const signal = AbortSignal.any([AbortSignal.timeout(msMax), ...(isCurrent ? [this.left] : [])]);
+      const signal = AbortSignal.any([
+        AbortSignal.timeout(msMax),
+        ...(isCurrent ? [this.left] : []),
+      ]);
       try {
         if (!isCurrent) await this.verify(url);
         else if (!this.#isVerified) await this.verify(url, signal);
@@ -109,7 +112,9 @@ class MemberChoice {
   }
 
   #next(tried: ReadonlySet<string>): string | undefined {
-    const others = this.all.flatMap(({ id, url }) => (id === this.pageNode ? [] : new URL(url).href));
+    const others = this.all.flatMap(({ id, url }) =>
+      id === this.pageNode ? [] : new URL(url).href,
+    );
     return [this.#url, PAGE_URL, ...others].find((url) => !tried.has(url));
   }
 

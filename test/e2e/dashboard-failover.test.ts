@@ -96,7 +96,10 @@ describe.skipIf(!HAS_BROWSER)('the dashboard', () => {
     freeze(own);
     await logIn(form);
     // Only the other members observe this event.
-    await events.getByRole('cell', { name: `${own.id} is silent.` }).last().waitFor();
+    await events
+      .getByRole('cell', { name: `${own.id} is silent.` })
+      .last()
+      .waitFor();
     await summary(alias, `${own.id} does not answer. Trying again.`);
     await alias.locator('.stale-note ~ * #nodes').waitFor();
     expect(await links(alias)).toEqual(others.map(({ id }) => id).sort());
@@ -170,7 +173,10 @@ describe.skipIf(!HAS_BROWSER)('the dashboard', () => {
   it('keeps no slow diagnosis of another shard, and marks an old one', async () => {
     const nodes = new ShardNodes();
     onTestFinished(() => nodes.stop());
-    const [own, other] = await Promise.all([nodes.start('a', {}, [FREE_HTTP_PORT]), nodes.start('b')]);
+    const [own, other] = await Promise.all([
+      nodes.start('a', {}, [FREE_HTTP_PORT]),
+      nodes.start('b'),
+    ]);
     expect(await ask(own.port, `GROUPS ADD ${addressOf(other)}`)).not.toMatch(/^ERR/);
     const diagnose = async () => JSON.stringify((await http(own, 'GET', '/v1/diagnosis')).body);
     freeze(other);

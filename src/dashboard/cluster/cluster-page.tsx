@@ -37,7 +37,12 @@ function Events() {
     <Card title="Events">
       <Loaded from={{ ...overview, isStale: overview.isStale || events.isStale }}>
         {() => (
-          <Table columns={eventColumns} items={events.lines} keyOf={({ key }) => key} empty={empty} />
+          <Table
+            columns={eventColumns}
+            items={events.lines}
+            keyOf={({ key }) => key}
+            empty={empty}
+          />
         )}
       </Loaded>
     </Card>

@@ -52,7 +52,7 @@ function MinorityNotice({ overview: { answered_by: self } }: { overview: Overvie
   );
 }
 
-function Headlines({ shards, mail }: ClusterDiagnosis) {
+function Headlines({ shards, mail }: Pick<ClusterDiagnosis, 'shards' | 'mail'>) {
   const headlines = [...headlinesOf(shards), ...(mail ? [mailHeadline(mail)] : [])];
   return (
     <div class="headlines">

@@ -62,7 +62,9 @@ export function App({ views }: { views: readonly DashboardView[] }) {
           <StatusLine overview={overview} diagnosis={diagnosis} error={error} />
         </div>
         {member.error && members.all.length > 1 && (
-          <MemberNotice about={members.pageNode}>This page cannot switch to another member. Open one:</MemberNotice>
+          <MemberNotice about={members.pageNode}>
+            This page cannot switch to another member. Open one:
+          </MemberNotice>
         )}
         <UrlContext.Provider value={url}>
           <SessionContext.Provider value={{ isAdmin, mayWrite, overview, diagnosis, events }}>

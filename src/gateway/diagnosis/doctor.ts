@@ -52,7 +52,10 @@ export class Doctor {
 
   /** `store` runs commands as `user`. */
   async diagnose(user: User, store: JobStore, namespace: string): Promise<ClusterDiagnosis> {
-    const [{ shards, askedAt }, slotFindings] = await Promise.all([this.#cluster.get(), this.#slotFindings.get()]);
+    const [{ shards, askedAt }, slotFindings] = await Promise.all([
+      this.#cluster.get(),
+      this.#slotFindings.get(),
+    ]);
     const bounded: JobStore = {
       ...store,
       command: (...words) => within(this.#server.clock, store.command(...words), REPLY_TIMEOUT_MS),
