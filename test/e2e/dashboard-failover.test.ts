@@ -117,7 +117,7 @@ describe.skipIf(!HAS_BROWSER)('the dashboard', () => {
     expect(await page.context().cookies()).toEqual([]);
     await page.getByText('The session stays valid until a quorum revokes it.').waitFor();
     for (const node of others) node.resume();
-    await page.getByText('You are logged out.').waitFor();
+    await page.getByText('The session was revoked.').waitFor();
     await eventually('the token is revoked', async () => {
       const { status } = await http(own, 'GET', '/api/v1/auth/me', undefined, cookie!.value);
       return status === 401;
@@ -255,7 +255,7 @@ it.skipIf(!HAS_BROWSER || !hasPrivateNetworks())(
     await summary(second, 'leads. node-1 does not answer.');
     expect(await second.getByRole('dialog').count()).toBe(0);
     await second.getByRole('button', { name: 'Log out' }).click();
-    await second.getByText('You are logged out.').waitFor();
+    await second.getByText('The session was revoked.').waitFor();
     await logIn(second);
   },
 );

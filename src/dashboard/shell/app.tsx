@@ -42,8 +42,10 @@ export function App({ views }: { views: readonly DashboardView[] }) {
   const me = usePoll('user', () => api.user(), { everyMs: USER_REFRESH_MS });
   const overview = usePoll(me.data?.username ?? null, () => api.get<Overview>('v1/overview'));
   const events = useEvents(overview.data !== undefined, overview.reload);
-  const error = member.error ?? overview.error ?? (me.data ? undefined : me.error);
-  const needsLogin = hasStatus(error, 401);
+  const loadError = overview.error ?? (me.data ? undefined : me.error);
+  const error = member.error ?? loadError;
+  const needsLogin = hasStatus(loadError, 401);
+  const isStranded = member.error && members.all.some(({ id }) => id !== members.pageNode);
   const user = needsLogin || error instanceof NotMemberError ? undefined : me.data;
   const view = views.find(({ name }) => name === url.view) ?? views[0]!;
   const diagnosis = usePoll(user?.username ?? null, loadDiagnosis, {
@@ -61,7 +63,7 @@ export function App({ views }: { views: readonly DashboardView[] }) {
           <Heading title={view.title} />
           <StatusLine overview={overview} diagnosis={diagnosis} error={error} />
         </div>
-        {member.error && members.all.length > 1 && (
+        {isStranded && (
           <MemberNotice about={members.pageNode}>
             This page cannot switch to another member. Open one:
           </MemberNotice>
@@ -75,7 +77,7 @@ export function App({ views }: { views: readonly DashboardView[] }) {
         </UrlContext.Provider>
         {user && overview.data && <p id="answered-by">Answered by {overview.data.answered_by}</p>}
       </main>
-      {needsLogin && <ConfirmDialog question={LOGIN} />}
+      {needsLogin && !isStranded && <ConfirmDialog question={LOGIN} />}
     </>
   );
 }

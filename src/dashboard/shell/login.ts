@@ -34,6 +34,6 @@ export async function logOut(): Promise<void> {
   );
   await Promise.all([api.revokeSession(), api.forgetSession().then(reloadAll)]);
   clearTimeout(warning);
-  notify('You are logged out.');
+  notify('The session was revoked.');
   reloadAll();
 }
