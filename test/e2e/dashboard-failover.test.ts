@@ -1,4 +1,4 @@
-// In a real browser: the dashboard when the node that served it freezes, loses its quorum or is removed.
+// In a real browser: the dashboard when its own node freezes, loses the quorum or is removed.
 
 import { once } from 'node:events';
 import { rmSync, writeFileSync } from 'node:fs';

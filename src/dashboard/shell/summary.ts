@@ -48,7 +48,7 @@ export type Unchecked = 'loading' | 'denied' | 'failed';
 /** Adds the health checks to the members' state. The result is green only if both are. */
 export function withFindings(
   members: Summary,
-  diagnosis: ClusterDiagnosis | Unchecked,
+  diagnosis: Omit<ClusterDiagnosis, 'age_ms'> | Unchecked,
 ): { readonly tone: Tone | ''; readonly text: string } {
   const atLeast = (tone: Tone | '', more: string) => ({
     tone: tone === 'bad' || members.tone === 'good' ? tone : members.tone,

@@ -1,5 +1,5 @@
-// Serves the dashboard's static files, and the members that a page may fail over to. Both are public,
-// since a page needs them for its login.
+// Serves the dashboard's static files, and the members that a page may fail over to. Both are
+// public, since a page needs them for its login.
 
 import { z } from 'zod';
 import { sha256 } from '../../platform/checksum.js';
