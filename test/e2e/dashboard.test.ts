@@ -367,7 +367,9 @@ describe.skipIf(!HAS_BROWSER)('the dashboard', () => {
       const path = url.replace('/helios', '');
       request({ ...node, path, method, headers }, (answer) => {
         outgoing.writeHead(answer.statusCode!, answer.headers);
-        pipeline(answer, outgoing, () => {});
+        // The page may have been closed in the meantime.
+        if (outgoing.destroyed) answer.destroy();
+        else pipeline(answer, outgoing, () => {});
       }).end();
     });
     await new Promise<void>((resolve) => proxy.listen(0, '127.0.0.1', resolve));
