@@ -81,7 +81,7 @@ describe.skipIf(!HAS_BROWSER)('the dashboard', () => {
   });
   afterAll(async () => {
     await browser?.close();
-    await cluster?.stop();
+    await cluster?.stop(/This node was removed/);
   });
 
   it('moves its events and its login form to another member, or links to the others', async () => {

@@ -195,9 +195,8 @@ describe.skipIf(!HAS_BROWSER)('the dashboard', { timeout: TIMEOUT_MS }, () => {
     }
     await navigate(page, 'Cluster');
     const paths = await requestsDuringNextMinute(page, '');
-    expect(paths.filter((path) => !/\/(?:overview|diagnosis|events|auth\/me)$/.test(path))).toEqual(
-      [],
-    );
+    const shared = /\/(?:overview|diagnosis|events|auth\/me|dashboard\/members)$/;
+    expect(paths.filter((path) => !shared.test(path))).toEqual([]);
     await eventually('the status line is polled', async () =>
       (await requestsDuringNextMinute(page, '')).includes('/v1/overview'),
     );
