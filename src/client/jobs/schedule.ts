@@ -88,7 +88,7 @@ export class JobSchedule<Payload = unknown, Result = unknown> {
    * exactly one job.
    *
    * @param job A job template, or a function that builds one from the run time in ms.
-   * @param kept The stored plan of a server-side schedule. The schedule stops if it changes.
+   * @param kept The stored plan of a server-side schedule. No job is added while it differs.
    * @throws `E_JOB` if the name, options or template are invalid.
    * @example
    * new JobSchedule(queue, 'report', { cron: '0 3 * * *' }, { payload: 'daily' });
@@ -150,8 +150,9 @@ export class JobSchedule<Payload = unknown, Result = unknown> {
     const { slots } = this.#queue;
     const slot = await slots.look(this.name, this.#plan, this.#isStarting);
     this.#isStarting = false;
-    const { now, last, lastRun, isOver } = slot;
-    if (isOver) return null;
+    const { now, last, lastRun, isWithdrawn } = slot;
+    // The node stops the schedule at its next poll, unless the same plan is back by then.
+    if (isWithdrawn) return RETRY_DELAY_MS;
     if (last === null || last > now + FUTURE_RUN_MS_MAX) {
       await slots.take(this.name, last, now);
       return 0;

@@ -20,7 +20,7 @@ export interface ScheduleSlot {
   /** Time of the last run, if an edit or a skipped occurrence has advanced `last` since. */
   readonly lastRun?: number | undefined;
   /** True if this server-side schedule has been deleted or replaced. */
-  readonly isOver: boolean;
+  readonly isWithdrawn: boolean;
 }
 
 /** The job template of a server-side schedule, which the Helios nodes run. */
@@ -134,11 +134,12 @@ export class JobSlots {
   async look(name: string, plan: SchedulePlan, isStarting = false): Promise<ScheduleSlot> {
     const { known, ...slot } = await this.#read(name);
     const isCurrent = known === JSON.stringify(plan);
-    if (plan.job !== undefined) return { ...slot, isOver: !isCurrent };
-    if (isCurrent || parsePlan(known ?? '')?.job !== undefined) return { ...slot, isOver: false };
+    if (plan.job !== undefined) return { ...slot, isWithdrawn: !isCurrent };
+    if (isCurrent || parsePlan(known ?? '')?.job !== undefined)
+      return { ...slot, isWithdrawn: false };
     await this.#savePlan(name, plan, isStarting && !hasSameTimes(known, plan));
     const { now, last, lastRun } = await this.#read(name);
-    return { now, last, lastRun, isOver: false };
+    return { now, last, lastRun, isWithdrawn: false };
   }
 
   /**
@@ -178,7 +179,7 @@ export class JobSlots {
     return values.some((value) => value !== null);
   }
 
-  async #read(name: string): Promise<Omit<ScheduleSlot, 'isOver'> & { known: string | null }> {
+  async #read(name: string): Promise<Omit<ScheduleSlot, 'isWithdrawn'> & { known: string | null }> {
     const fields = [PLAN_PREFIX + name, ...slotFields(name)];
     const [time, [known = null, ...position]] = await Promise.all([
       this.#store.command('time') as Promise<[string, string]>,

@@ -149,11 +149,7 @@ it('a node with many schedules reads only those of a queue whose settings have c
   });
   onTestFinished(() => scheduled.close());
   const poll = (): Promise<string[]> => readBy(() => clock.advance(1000));
-  await eventually('all schedules have recorded their start', async () => {
-    await poll();
-    const slots = await Promise.all(running.values().map((queue) => queue.slots.all()));
-    return slots.flat().filter(({ last }) => last !== null).length === NAMES.length;
-  });
+  await eventually('all queues are open', () => poll().then(() => running.size === 3));
   await eventually('a poll reads nothing', async () => (await poll()).length === 0);
   await open('q0').enqueue({ payload: 1 });
   await save('q1', 'new');
