@@ -480,7 +480,7 @@ export class QueueControl {
     return { domains: summarize(ages.saved) };
   }
 
-  /** Scans the queue, unordered. Concurrent inserts can cause duplicates. */
+  /** Scans the queue, unordered. */
   async *#scanPages(filter: MailFilter, scan = new QueueScan()): AsyncGenerator<MailEntry[]> {
     const states = filter.states ?? (filter.unreported ? MAIL_STATES : PENDING_STATES);
     const now = this.#clock.now();
@@ -508,9 +508,11 @@ export class QueueControl {
         yield await admin.outlines(ids.slice(at, at + IDS_PER_PAGE));
       return;
     }
+    // HSCAN can repeat a message while the queue shrinks.
+    const seen = new Set<string>();
     for (let hasMore = true; hasMore;) {
       const { jobs, next } = await admin.scan(scan.cursor);
-      yield jobs;
+      yield jobs.filter(({ id }) => !seen.has(id) && seen.add(id));
       hasMore = scan.advance(next, jobs.length);
     }
   }

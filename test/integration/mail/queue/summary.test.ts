@@ -1,6 +1,6 @@
 // The summary of a long queue comes from the census, and equals that of a scan.
 
-import { expect, it } from 'vitest';
+import { expect, it, vi } from 'vitest';
 import { JobQueue } from '../../../../src/client/jobs/jobs.js';
 import { CensusTaker } from '../../../../src/mail/queue/census.js';
 import { SUMMARY_SIDES } from '../../../../src/mail/queue/domain-ages.js';
@@ -109,4 +109,20 @@ it('counts the queue itself when only nodes of 0.12.0 have taken the recent turn
   });
   await takeTurn();
   await expectSavedSummary();
+});
+
+it('counts a message once if the scan repeats it, as HSCAN may while the queue shrinks', async () => {
+  const { store, control } = await longQueue();
+  const exact = await control.summary({}, 'to');
+  const { command } = store;
+  let isFirstPage = true;
+  vi.spyOn(store, 'command').mockImplementation(async (name, ...args) => {
+    const reply = await command(name, ...args);
+    if (name !== 'hscan' || !isFirstPage) return reply;
+    isFirstPage = false;
+    const [cursor, pairs] = reply as [string, string[]];
+    return [cursor, [...pairs, ...pairs]];
+  });
+  expect(await control.summary({}, 'to')).toEqual(exact);
+  expect(isFirstPage).toBe(false);
 });
