@@ -117,7 +117,7 @@ export class JobQueues {
     return this.#mayAccess(caller, '', 'read');
   }
 
-  /** Statistics of the queues that the caller may read, by name. They may be a second old. */
+  /** Statistics of the queues that the caller may read, by name, as of the last census. */
   async stats(caller: ApiCaller): Promise<AllStats> {
     const time = await this.#recentCensus();
     const allowed = this.#readable(caller, this.#census.byName);

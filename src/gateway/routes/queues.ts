@@ -72,7 +72,7 @@ const readRoutes: readonly Route[] = [
     {
       ...readSpec,
       path: '/v1/queues/',
-      summary: 'The names of the queues, or their statistics',
+      summary: 'The names of the queues, or their statistics, which are cached for up to a minute',
       input: z.object({
         stats: booleanParam,
         limit: z.coerce
