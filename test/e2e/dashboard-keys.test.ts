@@ -263,6 +263,9 @@ describe.skipIf(!HAS_BROWSER)('the Keys and Activity views', () => {
     for (const line of ['AUTH pw', 'CLIENT SETNAME helios-smtp-1', 'SADD helios:mail:own a'])
       await mailNode.call(line.split(' '));
     await run('SADD my-helios:set a');
+    // The page's own polling would push both entries out of the slow log.
+    await run('CONFIG SET slowlog-log-slower-than -1');
+    onTestFinished(async () => void (await run('CONFIG SET slowlog-log-slower-than 0')));
     const page = await logIn('default');
     const entry = (text: string): Locator => page.locator('tbody').getByText(text);
     const showsOnRequest = async (users: string, own: string): Promise<void> => {
