@@ -78,6 +78,7 @@ describe.skipIf(!HAS_BROWSER)('the dashboard', { timeout: TIMEOUT_MS }, () => {
   });
   describe('in a confirmation', testConfirmations);
   describe('with selected rows', testSelections);
+  describe('in a hold', testHolds);
   describe('in other actions', testOtherActions);
   describe('in a queue', testQueues);
   describe('with a frozen node', testStaleness);
@@ -245,6 +246,39 @@ function testSelections(): void {
   });
 }
 
+function testHolds(): void {
+  it('holds a job that fails an attempt meanwhile, and says that it keeps its delay', async () => {
+    const queue = queueNamed('moving');
+    const [id] = (await add(queue, 1)) as [string];
+    const page = await open(store, 'jobs?queue=moving&state=ready');
+    const hold = await ask(page, 'Hold all', 'Hold 1 job');
+    await page.getByRole('dialog').getByText('keep their due time').waitFor();
+    const [lease] = await queue.lease();
+    await queue.nack(lease!, { reason: 'broken', delayMs: 3_600_000 });
+    await hold();
+    await page.getByText('1 job held.', { exact: true }).waitFor();
+
+    await button(page, 'Held 1').click();
+    const release = await ask(page, 'Release all', 'Release 1 job');
+    await page.getByRole('dialog').getByText('once they are due').waitFor();
+    await release();
+    await page.getByText('1 job released.').waitFor();
+    expect(await queue.admin.get(id)).toMatchObject({ place: 'delayed' });
+  });
+
+  it('holds a deferred message that becomes due meanwhile', async () => {
+    await redis.flushall();
+    const queue = mailQueue();
+    const ids = await add(queue, 1, { ...mailTo('ann@to.test'), delayMs: 3_600_000 });
+    const page = await open(store, 'mail/queue?state=deferred');
+    const confirm = await ask(page, 'Hold all', 'Hold 1 message');
+    await queue.admin.runNow(ids);
+    await confirm();
+    await page.getByText(/^\d messages? on hold\./).waitFor();
+    expect(await queue.admin.get(ids[0]!)).toMatchObject({ place: 'held' });
+  });
+}
+
 function testOtherActions(): void {
   it('copies a job with its group, attempts and headers', async () => {
     const queue = queueNamed('copied');
@@ -280,6 +314,24 @@ function testOtherActions(): void {
     await page.getByRole('dialog').locator('[type=submit]').click();
     await page.getByText('0 of 5').waitFor();
     expect(await page.getByRole('row', { name: '20 per 24h' }).innerText()).toContain('1 of 20');
+  });
+
+  it('finds and resets a key that really ends in a space', async () => {
+    const limiter = new RateLimiter(new RedisJobStore(redis), 'form', { max: 5, perMs: 3_600_000 });
+    for (const key of ['ann', 'ann ', 'ann ']) await limiter.take(key);
+    await expect.poll(() => redis.exists('helios:limits:{form}:_rules')).toBe(1);
+    const page = await open(store, 'mail/limits?limit=form');
+    await page.getByLabel('Client, user or key').fill('ann ');
+    await page.keyboard.press('Enter');
+    await page.getByText('1 of 5').waitFor();
+    expect(await page.getByRole('row', { name: 'of 5' }).allInnerTexts()).toEqual([
+      expect.stringContaining('1 of 5'),
+      expect.stringMatching(/"ann ".*2 of 5/s),
+    ]);
+    await page.getByRole('row', { name: '2 of 5' }).getByRole('button').click();
+    await page.getByRole('dialog').locator('[type=submit]').click();
+    await page.getByText('2 of 5').waitFor({ state: 'detached' });
+    expect(await limiter.peek('ann')).toMatchObject({ remaining: 4 });
   });
 }
 

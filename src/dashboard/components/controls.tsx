@@ -93,9 +93,11 @@ export function Tabs({ choices, value, counts = {}, onChange }: TabsProps) {
 /** Writes its trimmed fields to the URL. `resets` lists parameters that a new search clears. */
 export function SearchForm({
   resets = [],
+  untrimmed,
   children,
 }: {
   resets?: readonly string[];
+  untrimmed?: string;
   children: ComponentChildren;
 }) {
   const search = (event: Event): void => {
@@ -103,7 +105,10 @@ export function SearchForm({
     const fields = new FormData(event.currentTarget as HTMLFormElement);
     for (const name of resets) fields.set(name, '');
     const before = location.hash;
-    setParams(Object.fromEntries([...fields].map(([name, text]) => [name, String(text).trim()])));
+    const textOf = (name: string, text: string) => (name === untrimmed ? text : text.trim());
+    setParams(
+      Object.fromEntries([...fields].map(([name, text]) => [name, textOf(name, `${text}`)])),
+    );
     if (location.hash === before) reloadAll();
   };
   // Typed text waits for Enter.

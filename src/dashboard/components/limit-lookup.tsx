@@ -1,12 +1,12 @@
 // Shows and resets what a client, user or key has used of a mail limit or a RateLimiter.
 
 import type { LimitUsage } from '../../base/limit-usage.js';
-import { api } from '../connection.js';
+import { api, hasStatus } from '../connection.js';
 import { count } from '../format.js';
 import { useUrl } from '../shell/navigation.js';
-import { useApi } from '../shell/polling.js';
+import { usePoll } from '../shell/polling.js';
 import { useSession } from '../shell/session.js';
-import { withQuery } from '../shell/url.js';
+import { type UrlParams, withQuery } from '../shell/url.js';
 import { Card, Empty, Loaded } from './card.js';
 import { Button, SearchForm, SearchInput } from './controls.js';
 import { confirmAction } from './dialog.js';
@@ -14,7 +14,7 @@ import { Table, type TableColumn } from './table.js';
 import { Time } from './values.js';
 
 const columns: readonly TableColumn<LimitUsage>[] = [
-  { name: 'Key', cell: ({ key }) => key },
+  { name: 'Key', cell: ({ key }) => (key === key.trim() ? key : `"${key}"`) },
   { name: 'Counted by', kind: 'short', cell: ({ source, by }) => `${by} (${source})` },
   { name: 'Rule', cell: ({ rule }) => rule },
   {
@@ -30,20 +30,36 @@ const columns: readonly TableColumn<LimitUsage>[] = [
   },
 ];
 
+async function usageOf(query: UrlParams, key: string) {
+  const path = withQuery('v1/limits/usage', { ...query, key });
+  const { limits } = await api.get<{ limits: readonly LimitUsage[] }>(path, 30_000);
+  return limits.map((usage) => ({ ...usage, asked: key }));
+}
+
+/** Spaces around a key may come from pasting, or from an application that does not trim its keys. */
+async function lookUp(query: UrlParams, typed: string) {
+  const limits = await usageOf(query, typed.trim());
+  const noneIfInvalid = (error: unknown) => (hasStatus(error, 400) ? [] : Promise.reject(error));
+  const spaced = typed === typed.trim() ? [] : await usageOf(query, typed).catch(noneIfInvalid);
+  const inUse = spaced.filter(({ used, locked_until }) => used > 0 || locked_until !== null);
+  return [...limits, ...inUse.filter(({ key }) => key !== key.trim())];
+}
+
 export function LimitLookup() {
   const { mayWrite } = useSession();
-  const { limit, who: key, prefix } = useUrl().params;
-  const query = { name: limit, key, prefix: prefix || undefined };
-  const path = query.name && key ? withQuery('v1/limits/usage', query) : null;
+  const { limit, who = '', prefix } = useUrl().params;
+  const query = { name: limit, prefix: prefix || undefined };
+  const lookup = limit && who.trim() ? JSON.stringify([query, who]) : null;
   // A lookup may scan keys, so it is not polled.
-  const found = useApi<{ limits: readonly LimitUsage[] }>(path, { everyMs: 0, timeoutMs: 30_000 });
-  const resetButton = ({ name, source, by, rule, used, locked_until }: LimitUsage) => {
+  const found = usePoll(lookup, () => lookUp(query, who), { everyMs: 0 });
+  const resetButton = (usage: LimitUsage & { asked: string }) => {
+    const { name, source, by, rule, used, locked_until, asked: key } = usage;
     const reset = (): Promise<boolean> =>
       confirmAction({
         title: `Reset ${name} for ${key}`,
         text: `This clears the counter and any lockout of this ${by} under the rule "${rule}", on all processes.`,
         verb: 'Reset',
-        run: () => api.change('resetLimit', { ...query, source, by, rule }),
+        run: () => api.change('resetLimit', { ...query, key, source, by, rule }),
         done: `${name} is reset for ${key}.`,
       });
     return (
@@ -57,7 +73,7 @@ export function LimitLookup() {
     );
   };
   const search = (
-    <SearchForm>
+    <SearchForm untrimmed="who">
       <SearchInput name="limit" label="Name of the limit" />
       <SearchInput name="who" label="Client, user or key" />
       <SearchInput name="prefix" label="Prefix (helios:)" />
@@ -65,11 +81,11 @@ export function LimitLookup() {
   );
   return (
     <Card title="Usage of a limit" tools={search}>
-      {path === null ? (
+      {lookup === null ? (
         <Empty title="Enter a mail limit or a RateLimiter, and whom it counts." />
       ) : (
         <Loaded from={found}>
-          {({ limits }) => (
+          {(limits) => (
             <Table
               columns={columns}
               items={limits}

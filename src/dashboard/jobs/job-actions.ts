@@ -50,15 +50,16 @@ export function jobActions(queue: string): readonly Action[] {
       done: 'released',
       skips: 'no longer held, or waiting for child jobs',
       run: change(queue, 'releaseJobs'),
-      text: 'They run as soon as a worker is free.',
+      text: 'Workers get them again, once they are due.',
     },
     {
       verb: 'Hold',
       states: ['ready', 'delayed'],
       done: 'held',
-      skips: 'leased, or in another state by now',
-      run: change(queue, 'holdJobs'),
-      text: 'Workers do not get them until somebody releases them, which also ends their delay.',
+      skips: 'leased, dead or gone by now',
+      // Waiting jobs move between ready and delayed by themselves, and a hold can be undone.
+      run: (ids) => changeJobs('holdJobs', { queue, job_ids: ids }),
+      text: 'Workers do not get them until somebody releases them. They keep their due time.',
     },
     {
       verb: 'Move',

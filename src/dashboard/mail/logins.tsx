@@ -121,7 +121,7 @@ function remove({ name }: LoginSummary) {
     fields: [
       {
         name: 'purge',
-        label: `Purge: also delete ${PURGED}`,
+        label: `Purge: also delete ${PURGED} (about 15 seconds)`,
         type: 'checkbox',
       },
     ],
@@ -138,7 +138,7 @@ function remove({ name }: LoginSummary) {
 function purgeRemoved() {
   return confirmSealedChange({
     title: 'Purge a removed login',
-    text: `This permanently deletes ${PURGED}.`,
+    text: `This permanently deletes ${PURGED}. It takes about 15 seconds.`,
     verb: 'Purge',
     isDestructive: true,
     fields: [{ name: 'name', label: 'Name', isRequired: true }],

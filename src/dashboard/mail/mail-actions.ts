@@ -26,7 +26,9 @@ function change(name: ActionName): Action['run'] {
     const isSending = isSelection && (states[0] === 'incoming' || states[0] === 'active');
     // Only a resend by ID alone overrides a suppression. Each kept copy is resent at most once.
     const isById = isSelection && name === 'resendMail';
-    const input = isById ? { ids } : { ids, state: isSending ? SENDING_STATES : states, ...filter };
+    // A hold can be undone, so it also covers deferred mail that has become due.
+    const state = isSending || name === 'holdMail' ? SENDING_STATES : states;
+    const input = isById ? { ids } : { ids, state, ...filter };
     return (await api.change<{ changed: number }>(name, input)).changed;
   };
 }
