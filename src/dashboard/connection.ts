@@ -147,6 +147,8 @@ function send(url: string, request: ApiRequest, signal: AbortSignal, token: stri
   const { method = 'GET', path, body } = request;
   return fetch(new URL(path, url), {
     method,
+    // Chrome's cache would hold a read until the same read of another tab has finished.
+    cache: 'no-store',
     headers: {
       ...(body === undefined ? {} : { 'content-type': 'application/json' }),
       ...(token === null ? {} : { authorization: `Bearer ${token}` }),

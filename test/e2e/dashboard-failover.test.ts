@@ -2,7 +2,8 @@
 
 import { once } from 'node:events';
 import { rmSync, writeFileSync } from 'node:fs';
-import { createServer, type IncomingHttpHeaders } from 'node:http';
+import { createServer, type IncomingHttpHeaders, request } from 'node:http';
+import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import type { Browser, BrowserContext, Page } from 'playwright-core';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
@@ -14,7 +15,7 @@ import { ATLASD, Daemon } from '../harness/daemon.js';
 import { FREE_HTTP_PORT, http, httpPort } from '../harness/http-api.js';
 import { freePorts } from '../harness/ports.js';
 import { hasPrivateNetworks, PrivateNetwork } from '../harness/private-network.js';
-import { ask } from '../harness/resp-client.js';
+import { ask, RespClient } from '../harness/resp-client.js';
 import { addressOf, ShardNodes } from '../harness/shards.js';
 import { temporaryDirectory } from '../harness/temporary-directory.js';
 import { eventually } from '../harness/waiting.js';
@@ -82,6 +83,50 @@ describe.skipIf(!HAS_BROWSER)('the dashboard', () => {
   afterAll(async () => {
     await browser?.close();
     await cluster?.stop(/This node was removed/);
+  });
+
+  it("does not queue a tab's read behind the same slow read of another tab", async () => {
+    const port = httpPort(cluster.daemons[0]!);
+    let held = 0;
+    // Playwright's routes would turn off the browser's cache, whose lock forms the queue.
+    const proxy = createServer((incoming, outgoing) => {
+      const { url: path, method, headers } = incoming;
+      if (path === '/v1/diagnosis') return void held++;
+      const forwarded = request({ host: '127.0.0.1', port, path, method, headers }, (answer) =>
+        answer.pipe(outgoing.writeHead(answer.statusCode!, answer.headers)),
+      );
+      incoming.pipe(forwarded).on('error', () => outgoing.destroy());
+      outgoing.on('close', () => forwarded.destroy());
+    });
+    await once(proxy.listen(0, '127.0.0.1'), 'listening');
+    onTestFinished(() => proxy.close().closeAllConnections());
+    const url = `http://127.0.0.1:${(proxy.address() as AddressInfo).port}/`;
+    const first = await openLoggedIn(url);
+    const second = await openTab(first.context(), url);
+    await summary(second, 'nodes answer');
+    await second.waitForResponse('**/v1/overview');
+    expect(held).toBeGreaterThanOrEqual(2);
+  });
+
+  it.each([
+    ['#/activity', /slowlog/],
+    ['#/keys?key=0%2Fshown', /keys\/value/],
+  ])('marks %s five seconds after the last answer of its source', async (view, source) => {
+    const client = await RespClient.connect('127.0.0.1', cluster.daemons[0]!.port, 30_000);
+    onTestFinished(() => client.close());
+    await client.call(['AUTH', PASSWORD]);
+    await client.call(['SET', 'shown', '1']);
+    const page = await open('about:blank');
+    await page.clock.install();
+    await page.clock.pauseAt(Date.now() + 60_000);
+    await page.goto(await withLoginCode(urlOf(cluster.daemons[0]!), 'default', PASSWORD));
+    await page.locator('.account').waitFor();
+    await Promise.all([page.waitForResponse(source), page.goto(urlOf(cluster.daemons[0]!) + view)]);
+    await page.locator('[aria-busy]').first().waitFor({ state: 'detached' });
+    await page.route(source, () => {});
+    await Promise.all([page.waitForRequest(source), page.clock.runFor(2400)]);
+    await page.clock.runFor(2600);
+    await page.locator('.stale-note').first().waitFor();
   });
 
   it('moves its events and its login form to another member, or links to the others', async () => {

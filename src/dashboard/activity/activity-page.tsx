@@ -14,11 +14,11 @@ import { Table, type TableColumn } from '../components/table.js';
 import { Badge, Time } from '../components/values.js';
 import { bytes, count, duration, latency, pluralize } from '../format.js';
 import { KeyDrawer } from '../keys/key-drawer.js';
-import { useApi } from '../shell/polling.js';
+import { SLOW_INTERVAL_MS, useApi } from '../shell/polling.js';
 import { withQuery } from '../shell/url.js';
 import { CpuSample } from './cpu-usage.js';
 
-const POLLING = { everyMs: 5000, timeoutMs: REPORT_TIMEOUT_MS };
+const POLLING = { everyMs: SLOW_INTERVAL_MS, timeoutMs: REPORT_TIMEOUT_MS };
 
 const SECTIONS: readonly ViewSection[] = [
   { name: '', title: 'Slow log', Page: Slowlog },

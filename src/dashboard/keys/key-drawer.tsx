@@ -12,10 +12,9 @@ import { Badge, Facts, TextBlock, Time } from '../components/values.js';
 import { api, hasStatus } from '../connection.js';
 import { bytes, count } from '../format.js';
 import { setParams, useUrl } from '../shell/navigation.js';
-import { useApi } from '../shell/polling.js';
+import { SLOW_INTERVAL_MS, useApi } from '../shell/polling.js';
 import { keyLabel, TYPE_NAMES, ttlText } from './key-table.js';
 
-const REFRESH_MS = 5000;
 const TITLE_CHARS_MAX = 80;
 
 interface OpenElement {
@@ -42,7 +41,7 @@ function KeyDetails({ path }: { path: string }) {
   const [opened, setOpened] = useState<OpenElement>();
   const pages = usePages(path);
   const value = useApi<ValuePage>(`${path}&cursor=${pages.cursors.at(-1) ?? 0}`, {
-    everyMs: REFRESH_MS,
+    everyMs: SLOW_INTERVAL_MS,
     timeoutMs: REPORT_TIMEOUT_MS,
     scope: path,
   });

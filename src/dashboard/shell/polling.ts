@@ -5,7 +5,9 @@ import { useContext, useLayoutEffect, useRef, useState } from 'preact/hooks';
 import { api, hasStatus } from '../connection.js';
 
 const INTERVAL_MS = 1000;
-/** A refresh that takes longer marks the data as stale. With the pause before it, that is under 5 s. */
+/** The longest pause after which an overdue refresh marks the data as stale within 5 s. */
+export const SLOW_INTERVAL_MS = 2000;
+/** A refresh that takes longer marks the data as stale. */
 const OVERDUE_MS = 2500;
 /** Data that reports its age is stale from this age on. */
 const AGE_MS_MAX = 4800;

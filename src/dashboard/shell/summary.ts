@@ -9,7 +9,7 @@ export interface Summary {
   readonly text: string;
 }
 
-export function summaryOf({ cluster, members }: Overview): Summary {
+export function summaryOf({ cluster, members, answered_by: self }: Overview): Summary {
   const gone = members.filter(({ status }) => status !== 'alive');
   const namesOf = (stopped: boolean): string[] =>
     gone.filter((member) => member.stopped === stopped).map(({ id }) => id);
@@ -31,6 +31,9 @@ export function summaryOf({ cluster, members }: Overview): Summary {
     ...degraded.map(({ id, conditions }) => `${id} is degraded (${conditions.join(', ')})`),
   ].join(', ');
   if (cluster.health === 'no_quorum') {
+    // A node loses its leader a moment before it learns that its removal is final.
+    if (!members.some(({ id }) => id === self))
+      return { tone: 'odd', text: `${self} is not a member, and knows no leader.` };
     const why = faults === 0 ? 'an election is under way' : missing;
     return { tone: 'bad', text: `No leader: ${why}. Writes wait.` };
   }

@@ -120,6 +120,14 @@ it('the summary names the leader and unreachable nodes', () => {
   );
 });
 
+it('the summary of a node that is being removed reports no outage', () => {
+  const view = { ...overview([member('b'), member('c')], 'no_quorum'), answered_by: 'a' };
+  expect(summaryOf(view)).toEqual({
+    tone: 'odd',
+    text: 'a is not a member, and knows no leader.',
+  });
+});
+
 it('shows an unreachable node as down, with dashes for its metrics', () => {
   const down = member('b', { status: 'dead', lag: null });
   const cells = nodeFacts.map(({ name, cell }) => [name, cell(down, [down], 0).text]);
