@@ -7,7 +7,7 @@ import { afterAll, beforeAll, expect, it } from 'vitest';
 import { type Clock, systemClock } from '../../../src/platform/clock.js';
 import type { Daemon } from '../../harness/daemon.js';
 import { eventually } from '../../harness/waiting.js';
-import { sendOne } from './client.js';
+import { SmtpClient } from './client.js';
 import { CALL_FAULTS, type CallFault, FaultyLink, keyShape } from './faulty-link.js';
 import { type Sink, startSink } from './next-hop.js';
 import { startNode, testYaml } from './node.js';
@@ -80,6 +80,23 @@ async function collectKeys(prefix: string, lateWords: readonly string[]): Promis
   return [...shapes].sort();
 }
 
+/** A node stores a session only after a second, so a run that needs those calls waits for them. */
+async function send(port: number, link: FaultyLink, faultyCall: string): Promise<string> {
+  const client = SmtpClient.open(port);
+  try {
+    await client.reply();
+    await client.say('EHLO client.test');
+    if (faultyCall === '' || faultyCall.includes('session')) {
+      await eventually('the session is stored', () =>
+        link.calls.some((one) => /session/.test(one)),
+      );
+    }
+    return await client.message({ to: [RECIPIENT] });
+  } finally {
+    client.end();
+  }
+}
+
 /** Runs the session and a shutdown. A late request arrives after both. */
 async function run(call = '', fault: CallFault = 'lost request') {
   const prefix = `run${++runCount}:`;
@@ -104,7 +121,7 @@ async function run(call = '', fault: CallFault = 'lost request') {
     await waitForNodes(proxy, 1);
     await eventually('the worker is idle', () => link.calls.some((one) => /^bzpopmin/.test(one)));
     link.arm(call, fault);
-    expect(await sendOne(proxy.smtpPort, { to: [RECIPIENT] })).toMatch(/^250 /);
+    expect(await send(proxy.smtpPort, link, call)).toMatch(/^250 /);
     await eventually(
       'the queue is empty',
       async () => (await redis.hlen(`${prefix}{q}:state`)) === 0,
