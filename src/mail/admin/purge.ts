@@ -80,6 +80,7 @@ async function deleteLimits(
   // An override can give the login a counter with another key.
   const keys = await counterKeys(access, login, byUser);
   for (const override of own) await store.delete(override);
+  await store.forgetChanges();
   keys.push(...(await counterKeys(access, login, byUser)));
   let limitCounters = 0;
   for (const key of new Set(keys)) {

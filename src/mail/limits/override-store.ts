@@ -57,8 +57,18 @@ export class OverrideStore {
     await this.#put(override, '');
   }
 
+  /** Erases the log of changes, which names their targets. Nodes then read all overrides. */
+  async forgetChanges(): Promise<void> {
+    if ((await this.version()) === null) return;
+    await this.#store.command('hset', this.#key, 'version', this.#newNonce());
+  }
+
+  #newNonce(): string {
+    return entropyOf(this.#store).bytes(8).toString('hex');
+  }
+
   async #put(name: OverrideName, value: string, mode: 'add' | 'set' = 'set'): Promise<boolean> {
-    const args = [fieldOf(name), value, entropyOf(this.#store).bytes(8).toString('hex'), mode];
+    const args = [fieldOf(name), value, this.#newNonce(), mode];
     return Number(await this.#store.script(putOverride, [this.#key], args)) === 1;
   }
 }
