@@ -12,7 +12,7 @@ import { QueueView } from '../client/jobs/queue-view.js';
 import type { Clock, Timer } from '../platform/clock.js';
 import { type QueueSource, QueueWatch } from './queue-watch.js';
 
-/** The census stops watching the keyspace when nobody has asked for this long. */
+/** Idle timeout after which the census removes its keyspace listener. */
 const UNUSED_MS_MAX = 300_000;
 
 export interface CountedQueue {

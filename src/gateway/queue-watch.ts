@@ -1,13 +1,13 @@
-// Tells a reader that polls all queues of a list which of them have changed since its last poll.
+// Tracks which job queues have changed between two polls.
 //
-// The watch listens to the keyspace, which costs a little on every write. It therefore listens only
-// while there is much to read, and otherwise reports every queue as changed.
+// A keyspace listener adds overhead to every write. The watch therefore registers one only when
+// there are many queues or schedules, and otherwise reports every queue as changed.
 
 import type { StoreCommands } from '../client/jobs/store.js';
 import type { KeyspaceListener } from '../store/keyspace/events.js';
 import type { Keyspace } from '../store/keyspace/keyspace.js';
 
-/** Fewer queues or schedules than this are read again at each poll. */
+/** Minimum number of queues and schedules for change tracking. Below it, each poll reloads all. */
 export const WATCHED_ITEMS_MIN = 100;
 
 export interface QueueSource {
@@ -35,7 +35,7 @@ export class QueueWatch implements KeyspaceListener {
   /** The queues that were written since the last poll; null if that is unknown. */
   #written: Set<string> | null = null;
 
-  /** Only those keys of a queue count that end with `keyEnd`. */
+  /** A queue counts as changed only if the written key has the suffix `keyEnd`. */
   constructor(source: QueueSource, list: 'queues' | 'schedules', keyEnd = '') {
     this.#source = source;
     this.#listKey = source.prefix + list;
@@ -52,7 +52,7 @@ export class QueueWatch implements KeyspaceListener {
     return this.#listed;
   }
 
-  /** `otherItems` counts what the caller reads besides the queues themselves. */
+  /** `otherItems`, such as the number of schedules, counts towards `WATCHED_ITEMS_MIN`. */
   async poll(otherItems = 0): Promise<QueueChanges> {
     if (this.#source.keyspace() === null) this.reset();
     const before = this.#listed;

@@ -26,7 +26,7 @@ import { checkSlots, type PolledCluster, type PolledShard, pollCluster } from '.
 
 /** The largest fraction of time to spend polling the members. */
 const DUTY_CYCLE = 0.25;
-/** A poll is slow when a member has just stopped answering, so a slow poll must not be kept long. */
+/** Caps the cache TTL, which would otherwise grow when an unresponsive member slows the poll. */
 const MEMBERS_TTL_MS_MAX = 2000;
 
 export class Doctor {

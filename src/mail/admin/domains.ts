@@ -181,7 +181,7 @@ export async function removeDomain(access: SealedAccess, text: string): Promise<
   return { name, records: [], instructions: [`Removed ${name}.`, KEEP_RECORD] };
 }
 
-/** Checks the DNS records of a stored domain on a mail node, without waiting for its turn. */
+/** Checks the DNS records of a stored domain immediately, outside the periodic checks. */
 export async function checkDomain(
   access: SealedAccess,
   text: string,

@@ -9,7 +9,7 @@ import { mailKeys } from '../keys.js';
 import type { Override } from '../list-types.js';
 import * as lua from '../lua/texts.js';
 
-/** Nodes read this log once per second. After more changes than that, they read all overrides. */
+/** Length of the change log. A node that falls further behind reloads all overrides. */
 const CHANGES_KEPT = 20;
 
 const putOverride = script('limits_override', lua.putOverride, { CHANGES_KEPT });

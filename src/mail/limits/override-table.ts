@@ -70,7 +70,7 @@ export function targetsOf(by: Subject, who: string, prefixLengths: readonly numb
 export class OverrideTable {
   readonly baseLimit: Limit;
   readonly #byTarget = new Map<string, Limit | null>();
-  /** Of the networks that have had an override, longest first. */
+  /** The prefix lengths of current and deleted network overrides, longest first. */
   readonly #prefixLengths: number[] = [];
 
   constructor(row: Limit) {

@@ -10,11 +10,11 @@ import type { GroupContext } from '../group-context.js';
 
 /** The leader is short of CPU time while it works for more than this share of the time. */
 const BUSY_SHARE = 1 / 3;
-/** Bounds the memory of the load, so that the verdict follows a change quickly. */
+/** Caps the accumulated excess, so that the estimate follows a change of load quickly. */
 const EXCESS_MS_MAX = 5;
-/** The first entry after this time takes the held messages along. */
+/** Held messages are sent with the first entry after this delay. */
 const HOLD_MS = 8;
-/** Without such an entry, a timer sends them. */
+/** Timeout that sends the held messages if no further entry is appended. */
 const HOLD_MS_MAX = 10;
 /** Nothing is held for this long after a follower's request. Lag probes are much rarer. */
 const FOLLOWER_IN_USE_MS = 10;
@@ -72,7 +72,7 @@ export class Thrift {
     this.stop();
   }
 
-  /** A follower hides a short apply behind the sync of its next entry, but not a longer one. */
+  /** Followers apply an entry during the next sync, so a slower apply would delay commits. */
   noteApplyTime(ms: number): void {
     if (this.#timer !== null && ms > this.#parts.store.syncMs) this.expediteNotices();
   }
@@ -82,7 +82,7 @@ export class Thrift {
     this.#urgentIndex = this.#parts.core.lastIndex + EXPEDITED_ENTRIES;
   }
 
-  /** Ends the holding. The core's next output has the held messages. */
+  /** Stops holding messages. The core's next output has the held messages. */
   stop(): void {
     this.#parts.core.held = 'nothing';
     this.#timer?.cancel();

@@ -13,7 +13,7 @@ import { appendTo, type Disk, syncFile } from '../../../platform/disk.js';
 import { type UserDump, Users, type UsersDump } from '../../machine/acl/users.js';
 import type { Server } from '../server.js';
 
-/** The changes may always take this much, so that a short list is not rewritten all the time. */
+/** Minimum number of bytes to append before a rewrite, so that a small file is rarely rewritten. */
 const APPENDED_BYTES_MIN = 64 * 1024;
 
 interface Line extends UsersDump {

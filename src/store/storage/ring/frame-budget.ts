@@ -4,7 +4,7 @@
 
 /** A round up to this size is always framed. */
 const SMALL_ROUND_BYTES = 64 * 1024;
-/** A larger round needs a value of this size, such as a part of a mail body. */
+/** A larger round is framed only if it contains a value of at least this size. */
 export const LARGE_VALUE_BYTES = SMALL_ROUND_BYTES;
 const BURST_BYTES = 2 * 2 ** 20;
 const DEBT_BYTES_MAX = 4 * 2 ** 20;
