@@ -204,6 +204,13 @@ export const PLACES = [
     when: 'entries === 2',
   },
   {
+    name: 'entries held back from a follower beyond the quorum',
+    file: 'store/raft/replication.ts',
+    at: 'if (mayHold && isBeyondQuorum(state, peer)) continue;',
+    before: true,
+    when: 'mayHold && peer.next <= log.lastIndex && isBeyondQuorum(state, peer)',
+  },
+  {
     name: 'role changes with a split round uncommitted',
     file: 'store/replica/pacing.ts',
     at: 'forgetContinuations(): void {',
