@@ -32,7 +32,7 @@ const nativeModule = {
 await buildBundles('programs', [
   {
     input: {
-      atlasd: 'dist/atlasd/program.js',
+      atlasd: 'dist/programs/atlasd/program.js',
       smtp: 'dist/mail/node/main.js',
       proxy: 'dist/mail/proxy/main.js',
       policy: 'dist/mail/policy/main.js',
@@ -48,36 +48,36 @@ await buildBundles('programs', [
       chunkFileNames: 'program-[name].cjs',
     },
   },
-  // The agent that `helios-cli deploy` sends to each host (src/cli/deploy/host-link.ts).
+  // The agent that `helios-cli deploy` sends to each host (src/deploy/host-link.ts).
   {
-    input: { 'deploy-agent': 'dist/cli/deploy/agent/main.js' },
+    input: { 'deploy-agent': 'dist/deploy/agent/main.js' },
     platform: 'node',
     output: { dir: output.dir, format: 'cjs', entryFileNames: '[name].cjs' },
   },
-  // The thread that verifies password hashes (src/platform/crypt-thread.ts).
+  // The thread that verifies password hashes (src/mail/platform/crypt-thread.ts).
   {
-    input: 'dist/platform/crypt-worker.js',
+    input: 'dist/mail/platform/crypt-worker.js',
     plugins: [compilerMaps],
     platform: 'node',
     output: { ...output, entryFileNames: '[name].cjs' },
   },
-  // The thread that encrypts and decrypts backups (src/platform/age-thread.ts).
+  // The thread that encrypts and decrypts backups (src/store/platform/age/age-thread.ts).
   {
-    input: 'dist/platform/age-worker.js',
+    input: 'dist/store/platform/age/age-worker.js',
     plugins: [compilerMaps],
     platform: 'node',
     output: { ...output, entryFileNames: '[name].cjs' },
   },
-  // The thread that reports slow log entries (src/platform/entry-watchdog.ts).
+  // The thread that reports slow log entries (src/store/platform/watchdog/entry-watchdog.ts).
   {
-    input: 'dist/platform/watchdog-worker.js',
+    input: 'dist/store/platform/watchdog/watchdog-worker.js',
     plugins: [compilerMaps],
     platform: 'node',
     output: { ...output, entryFileNames: '[name].cjs' },
   },
-  // The second thread of each member (src/platform/liveness.ts).
+  // The second thread of each member (src/store/platform/members/liveness.ts).
   {
-    input: 'dist/platform/liveness-worker.js',
+    input: 'dist/store/platform/members/liveness-worker.js',
     plugins: [compilerMaps],
     platform: 'node',
     output: { ...output, entryFileNames: '[name].cjs' },

@@ -1,6 +1,6 @@
 // Embeds each folder of Lua scripts in a generated texts.ts, so that bundles need no extra files.
 // Leading `---` comments are stripped, and `--- include step clock` inlines step.lua and clock.lua.
-// `--- role: adds` becomes the last line, where the store reads it (src/base/script-role.ts).
+// `--- role: adds` becomes the last line, for the store (src/base/protocol/script-role.ts).
 
 import { existsSync, readdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';

@@ -8,7 +8,7 @@ const CLIENTS = 'test/tools/clients';
 
 /** The shell command that compiles and runs a program below test/. */
 function program(path, launcher = 'node') {
-  return `${COMPILE} && exec ${launcher} dist/programs/test/${path}.js`;
+  return `${COMPILE} && exec ${launcher} dist/test-programs/test/${path}.js`;
 }
 
 /** `files` selects the tests in test/docs/manual/. */
@@ -176,7 +176,7 @@ const SECTIONS = {
       'measures which planted faults npm test catches',
       'node test/tools/mutants/main.mjs',
     ],
-    ['compile', 'compiles these tools into dist/programs', COMPILE],
+    ['compile', 'compiles these tools into dist/test-programs', COMPILE],
   ],
 };
 

@@ -25,7 +25,7 @@ export type Trait = 'in-process' | 'computes' | 'own-process' | 'isolated' | 'fi
 const TABLE: Readonly<Record<string, readonly [Tier, ...Trait[]]>> = {
   'unit/': ['standard', 'in-process'],
   'unit/base/': ['quick'],
-  'unit/cli/deploy-release.': ['standard', 'isolated'],
+  'unit/deploy/deploy-release.': ['standard', 'isolated'],
   'unit/client/jobs/fake-timers.': ['standard', 'isolated'],
   'unit/client/jobs/random-flows.': ['ci'],
   'unit/config/': ['quick'],

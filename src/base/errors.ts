@@ -1,6 +1,6 @@
 // Expected runtime errors, as opposed to bugs (assert.ts).
 
-import { shareClass } from './package-copies.js';
+import { shareClass } from './library/package-copies.js';
 
 /** An expected failure: invalid configuration, damaged file, port in use, disk full. */
 export class OperationalError extends Error {

@@ -5,8 +5,8 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { closeSync, openSync } from 'node:fs';
 import { delimiter, dirname } from 'node:path';
-import { nextBackoffMs } from '../base/backoff.js';
-import { makeDirectory } from '../platform/make-directory.js';
+import { nextBackoffMs } from '../base/async/backoff.js';
+import { makeDirectory } from '../platform/files/make-directory.js';
 
 export interface ChildSpec {
   readonly name: string;

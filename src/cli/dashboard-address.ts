@@ -1,6 +1,6 @@
 // Builds the dashboard URL that helios-cluster and helios-cli print.
 
-import { httpRequest } from '../platform/http-client.js';
+import { httpRequest } from '../platform/http/http-client.js';
 
 const TIMEOUT_MS = 10_000;
 

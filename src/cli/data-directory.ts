@@ -5,8 +5,8 @@ import { randomUUID } from 'node:crypto';
 import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { OperationalError } from '../base/errors.js';
-import { lockFile, lockHolder } from '../platform/lock-file.js';
-import { makeDirectory } from '../platform/make-directory.js';
+import { lockFile, lockHolder } from '../platform/files/lock-file.js';
+import { makeDirectory } from '../platform/files/make-directory.js';
 import type { LocalClusterOptions } from './cluster-options.js';
 
 const MARKER_FILE = '.helios-cluster';

@@ -4,7 +4,7 @@
 // 6379, and if that has port 0, TLS at HELIOS_TLS_PORT.
 
 import { existsSync, readFileSync } from 'node:fs';
-import { asciiText } from '../base/text-encoding.js';
+import { asciiText } from '../base/text/text-encoding.js';
 import { isWildcard, parseEndpoint } from '../config/endpoint.js';
 import { InvalidValue } from '../config/problem.js';
 import { isKubernetesServiceVariable } from '../config/service-variables.js';

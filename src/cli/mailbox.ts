@@ -8,7 +8,7 @@ import { rename, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { pipeline } from 'node:stream/promises';
 import { SMTPServer, type SMTPServerDataStream, type SMTPServerSession } from 'smtp-server';
-import { makeDirectory } from '../platform/make-directory.js';
+import { makeDirectory } from '../platform/files/make-directory.js';
 
 export interface Mailbox {
   readonly port: number;

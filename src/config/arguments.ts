@@ -1,7 +1,7 @@
 // Parses command lines in three styles: Go (-name=value, -name value), GNU (--name, --no-flag) and
 // redis-server (--save 900 1). Errors are collected instead of thrown.
 
-import { didYouMean } from '../base/suggest.js';
+import { didYouMean } from '../base/text/suggest.js';
 import { parseBoolean } from './kinds.js';
 import type { Problems } from './problem.js';
 

@@ -1,10 +1,10 @@
 // Parses `host:port` addresses, with IPv6 in brackets. An empty host means all interfaces (":6379",
 // "*:6379"), and port 0 means any free port.
 
-import { splitHostPort } from '../base/host-port.js';
+import { splitHostPort } from '../base/addresses/host-port.js';
 import { InvalidValue, quoted } from './problem.js';
 
-export { isLoopback } from '../base/host-port.js';
+export { isLoopback } from '../base/addresses/host-port.js';
 
 export interface Endpoint {
   /** Host name or IP address without brackets; empty for all interfaces. */

@@ -1,9 +1,9 @@
 // Value types of settings. Flags, environment variables and YAML share one syntax. CONFIG SET
 // follows the syntax and error texts of Redis 7.2.
 
-import { parseInt64 } from '../base/numbers.js';
-import { parseSize } from '../base/size.js';
-import { didYouMean } from '../base/suggest.js';
+import { parseInt64 } from '../base/text/numbers.js';
+import { parseSize } from '../base/text/size.js';
+import { didYouMean } from '../base/text/suggest.js';
 import { parseDuration } from './duration.js';
 import { type Endpoint, formatEndpoint, parseEndpoint, parseHost } from './endpoint.js';
 import { type Peer, parseNodeId, parsePeer } from './peers.js';

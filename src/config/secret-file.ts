@@ -1,8 +1,8 @@
 // Reads secrets from files, as Docker and Kubernetes provide them.
 
 import { reasonOf } from '../base/errors.js';
-import { decodeText, EncodingError } from '../base/text-encoding.js';
-import { readSmallFile } from '../platform/small-file.js';
+import { decodeText, EncodingError } from '../base/text/text-encoding.js';
+import { readSmallFile } from '../platform/files/small-file.js';
 import { InvalidValue, quoted } from './problem.js';
 
 const SECRET_BYTES_MAX = 64 * 1024;

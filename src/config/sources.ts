@@ -4,8 +4,8 @@
 
 import { readFileSync } from 'node:fs';
 import { reasonOf } from '../base/errors.js';
-import { closestName } from '../base/suggest.js';
-import { decodeText, EncodingError } from '../base/text-encoding.js';
+import { closestName } from '../base/text/suggest.js';
+import { decodeText, EncodingError } from '../base/text/text-encoding.js';
 import { type FlagArgument, readArguments } from './arguments.js';
 import { InvalidValue, Problems, quoted } from './problem.js';
 import { readSecret } from './secret-file.js';

@@ -13,8 +13,8 @@ import {
   parseDocument,
   visit,
 } from 'yaml';
-import { didYouMean } from '../base/suggest.js';
-import { linesOf } from '../base/text-encoding.js';
+import { didYouMean } from '../base/text/suggest.js';
+import { linesOf } from '../base/text/text-encoding.js';
 import type { Problems } from './problem.js';
 import type { Setting } from './setting.js';
 

@@ -1,6 +1,6 @@
 // Formats numbers, sizes and times for display.
 
-import { formatDuration } from '../base/quantities.js';
+import { formatDuration } from '../base/text/quantities.js';
 
 /** Marks a value as healthy, as a warning or as an error. */
 export type Tone = 'good' | 'odd' | 'bad';

@@ -1,9 +1,9 @@
 // `doctor` checks for mail that does not leave, whatever the cause. These are only warnings,
 // because many mistyped addresses in a row look like an outage.
 
-import { QUOTED_REPLY } from '../base/advice-commands.js';
-import { formatDuration, pluralize } from '../base/quantities.js';
-import { escapeControls } from '../base/visible-text.js';
+import { QUOTED_REPLY } from '../base/reports/advice-commands.js';
+import { formatDuration, pluralize } from '../base/text/quantities.js';
+import { escapeControls } from '../base/text/visible-text.js';
 import type { JobStore } from '../client/jobs/store.js';
 import { readBacklog, readRejecting } from '../mail/queue/backlog.js';
 import type { MessageTally } from '../mail/queue/queued-messages.js';

@@ -1,7 +1,7 @@
 // `doctor` checks of scheduled backups: their age, whether they can be restored, and encryption.
 
-import type { InfoName } from '../base/info-names.js';
-import { formatDuration } from '../base/quantities.js';
+import type { InfoName } from '../base/protocol/info-names.js';
+import { formatDuration } from '../base/text/quantities.js';
 import { type MemberView, numberIn, type StoreView } from './cluster-view.js';
 import { editAndDeploy } from './deployed-advice.js';
 import type { Finding } from './findings.js';

@@ -1,7 +1,7 @@
 // `doctor` checks for certificates that expire soon: the members' own, and those of their clients.
 
-import type { InfoName } from '../base/info-names.js';
-import { pluralize } from '../base/quantities.js';
+import type { InfoName } from '../base/protocol/info-names.js';
+import { pluralize } from '../base/text/quantities.js';
 import { listIn, type MemberView, type StoreView } from './cluster-view.js';
 import type { Finding } from './findings.js';
 

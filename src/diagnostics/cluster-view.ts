@@ -1,7 +1,7 @@
 // The collected state of all members, which the checks of `doctor` take as their input.
 
-import type { InfoListName, InfoName } from '../base/info-names.js';
-import { parseInfo } from '../base/info-reply.js';
+import type { InfoListName, InfoName } from '../base/protocol/info-names.js';
+import { parseInfo } from '../base/protocol/info-reply.js';
 
 /** A parsed INFO reply. Iterating yields all fields, including those that have no InfoName. */
 export interface InfoFields extends Iterable<readonly [string, string]> {

@@ -1,6 +1,6 @@
 // `doctor` checks for failed reloads, settings that are not in effect, and stale lists of hosts.
 
-import { type ConfigStatus, parseConfigStatus } from '../base/config-status.js';
+import { type ConfigStatus, parseConfigStatus } from '../base/reports/config-status.js';
 import { lookAtCluster } from '../client/coordination/cluster.js';
 import { policyPrefix } from '../client/coordination/refusals.js';
 import type { ClusterNode } from '../client/coordination/view.js';

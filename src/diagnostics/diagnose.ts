@@ -2,7 +2,7 @@
 //
 // The CLI logs in to each member. A node has no password, so gateway/diagnosis/ polls its own shard
 // over the Raft links, and other shards with the shard secret. The checks read only the INFO fields
-// in base/info-names.ts.
+// in base/protocol/info-names.ts.
 
 import type { JobStore } from '../client/jobs/store.js';
 import { restrictedDestinations } from '../mail/queue/destination-status.js';

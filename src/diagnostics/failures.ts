@@ -10,7 +10,7 @@ import {
   type MemberCondition,
   type Standing,
   standingOf,
-} from '../base/conditions.js';
+} from '../base/protocol/conditions.js';
 import {
   type InfoFields,
   type MemberView,

@@ -1,5 +1,6 @@
 // Cluster health checks with suggested fixes. To add a check, list its function in CHECKS.
 
+import { FLOOR_LEVEL, FLOOR_VERSION, featureLevelOf } from '../base/feature-levels.js';
 import {
   CONDITION,
   conditionNames,
@@ -7,12 +8,11 @@ import {
   EFFECTS,
   hasAny,
   REFUSES_WRITES,
-} from '../base/conditions.js';
-import { isOutOfConnections } from '../base/error-replies.js';
-import { FLOOR_LEVEL, FLOOR_VERSION, featureLevelOf } from '../base/feature-levels.js';
-import type { InfoName } from '../base/info-names.js';
-import { bytesText, countText, formatDuration } from '../base/quantities.js';
-import { compareVersions } from '../base/versions.js';
+} from '../base/protocol/conditions.js';
+import { isOutOfConnections } from '../base/protocol/error-replies.js';
+import type { InfoName } from '../base/protocol/info-names.js';
+import { bytesText, countText, formatDuration } from '../base/text/quantities.js';
+import { compareVersions } from '../base/text/versions.js';
 import {
   type InfoFields,
   type MemberView,

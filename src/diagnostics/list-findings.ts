@@ -1,7 +1,7 @@
 // `doctor` checks of the shared logins, domains and suppressions: lost lists, and mail nodes that
 // do not follow them.
 
-import { isWrongTypeError } from '../base/error-replies.js';
+import { isWrongTypeError } from '../base/protocol/error-replies.js';
 import { lookAtCluster } from '../client/coordination/cluster.js';
 import type { ClusterNode } from '../client/coordination/view.js';
 import type { JobStore } from '../client/jobs/store.js';

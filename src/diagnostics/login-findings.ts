@@ -1,7 +1,7 @@
 // `doctor` checks for logins whose complaints or bounces endanger the reputation of all senders.
 
-import { concurrencyLimit } from '../base/concurrency-limit.js';
-import { countText, pluralize } from '../base/quantities.js';
+import { concurrencyLimit } from '../base/async/concurrency-limit.js';
+import { countText, pluralize } from '../base/text/quantities.js';
 import type { JobStore } from '../client/jobs/store.js';
 import { JUDGED_DAYS, readLoginStats, readProviderCounts } from '../mail/queue/login-counts.js';
 import type { LoginStats } from '../mail/queue/mail-entry.js';

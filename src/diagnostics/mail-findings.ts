@@ -1,6 +1,6 @@
 // `doctor` checks for failed mail nodes, and for queued mail that no node is delivering.
 
-import { formatDuration, pluralize } from '../base/quantities.js';
+import { formatDuration, pluralize } from '../base/text/quantities.js';
 import { lookAtCluster } from '../client/coordination/cluster.js';
 import { policyPrefix } from '../client/coordination/refusals.js';
 import type { ClusterNode } from '../client/coordination/view.js';

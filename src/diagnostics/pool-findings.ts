@@ -1,6 +1,6 @@
 // What `doctor` finds about pools of source addresses.
 
-import { escapeControls } from '../base/visible-text.js';
+import { escapeControls } from '../base/text/visible-text.js';
 import type { ClusterNode } from '../client/coordination/view.js';
 import { clockOf, type JobStore, nullIfDenied } from '../client/jobs/store.js';
 import { mayMatchLogin } from '../mail/admin/known-logins.js';

@@ -1,6 +1,6 @@
 // A mail queue that is full or nearly full, for `doctor`. Mail nodes report its size in heartbeats.
 
-import { bytesText } from '../base/quantities.js';
+import { bytesText } from '../base/text/quantities.js';
 import { lookAtCluster } from '../client/coordination/cluster.js';
 import type { JobStore } from '../client/jobs/store.js';
 import type { Finding } from './findings.js';

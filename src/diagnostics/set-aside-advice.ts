@@ -5,8 +5,8 @@ import {
   restoreCommand,
   SET_ASIDE_RUNBOOK,
   type SetAsideLog,
-} from '../base/set-aside-log.js';
-import { isoTime } from '../platform/iso-time.js';
+} from '../base/reports/set-aside-log.js';
+import { isoTime } from '../platform/time/iso-time.js';
 import { type MemberView, numberIn, type StoreView } from './cluster-view.js';
 import type { Advised } from './deployed-advice.js';
 

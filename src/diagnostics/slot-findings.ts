@@ -1,9 +1,9 @@
 // For `doctor` and `status`: slots without an owner, slots with two, and migrations that are stuck.
 // A shard is authoritative only about its own slots, so every shard is asked.
 
-import { formatSlots, parseSlots, SLOTS } from '../base/key-slot.js';
-import type { Clock } from '../platform/clock.js';
-import { pause } from '../platform/deadline.js';
+import { formatSlots, parseSlots, SLOTS } from '../base/protocol/key-slot.js';
+import type { Clock } from '../platform/time/clock.js';
+import { pause } from '../platform/time/deadline.js';
 import type { Finding } from './findings.js';
 
 /** The fields of a line of GROUPS MOVES. */

@@ -1,9 +1,9 @@
 // `doctor` checks for waiting mail that will expire unless the operator acts: behind a warm-up
 // budget, behind a rate, or for a destination that blocks our address.
 
-import { QUOTED_REPLY } from '../base/advice-commands.js';
-import { countText, formatDuration, pluralize } from '../base/quantities.js';
-import { escapeControls } from '../base/visible-text.js';
+import { QUOTED_REPLY } from '../base/reports/advice-commands.js';
+import { countText, formatDuration, pluralize } from '../base/text/quantities.js';
+import { escapeControls } from '../base/text/visible-text.js';
 import { lookAtCluster } from '../client/coordination/cluster.js';
 import { clockOf, type JobStore } from '../client/jobs/store.js';
 import { QueueCensus } from '../mail/queue/census.js';

@@ -2,10 +2,10 @@
 // to the node's log, and to the replicated audit log (store/machine/audit-log.ts) if any member
 // serves the HTTP API, which is the only way to read it.
 
-import { resultText } from '../base/audit-text.js';
 import { reasonOf } from '../base/errors.js';
+import { resultText } from '../base/reports/audit-text.js';
 import type { Logger } from '../observe/logger.js';
-import { HttpError } from '../platform/http.js';
+import { HttpError } from '../platform/http/http.js';
 import { formatId, type StreamId } from '../store/keyspace/stream-id.js';
 import { AUDIT_DATABASE, type AuditEntry, auditCommand } from '../store/machine/audit-log.js';
 import { ErrorReply, SimpleString } from '../store/resp/reply.js';

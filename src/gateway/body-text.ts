@@ -1,6 +1,6 @@
 // Decodes a request body by its byte order mark or Content-Type charset. The default is UTF-8.
 
-import { HttpError, type HttpRequest } from '../platform/http.js';
+import { HttpError, type HttpRequest } from '../platform/http/http.js';
 
 const CHARSET_PARAMETER = /;\s*charset\s*=\s*"?([^\s";]+)/i;
 

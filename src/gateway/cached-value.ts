@@ -1,7 +1,7 @@
 // Caches an asynchronously computed value for a second. Expensive values are cached for longer, so
 // that polling cannot overload the node.
 
-import type { Clock } from '../platform/clock.js';
+import type { Clock } from '../platform/time/clock.js';
 
 const TTL_MS_MIN = 1000;
 /** Caps the TTL, because a slow computation may only have waited, for example for an election. */

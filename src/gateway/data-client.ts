@@ -1,8 +1,8 @@
 // An in-process client. Its commands take the same path as those of network clients, so the same
 // permissions, limits and ordering apply.
 
-import type { Clock } from '../platform/clock.js';
-import type { Connection } from '../platform/net.js';
+import type { Connection } from '../platform/network/net.js';
+import type { Clock } from '../platform/time/clock.js';
 import type { Login } from '../store/server/client.js';
 import type { RespServer } from '../store/server/connection/resp-server.js';
 import { OtherShards } from './other-shards.js';

@@ -1,7 +1,7 @@
 // Keeps one DataClient per HTTP connection and user, so that a connection's requests run in order
 // and count as one client.
 
-import type { HttpConnection } from '../platform/http.js';
+import type { HttpConnection } from '../platform/http/http.js';
 import type { Login } from '../store/server/client.js';
 import type { RespServer } from '../store/server/connection/resp-server.js';
 import { DataClient } from './data-client.js';

@@ -1,8 +1,8 @@
 // Publishes cluster events as server-sent events (SSE). A new stream starts with the recent events.
 // Slow readers are disconnected.
 
-import type { Timer } from '../platform/clock.js';
-import { HttpError, type HttpStream } from '../platform/http.js';
+import { HttpError, type HttpStream } from '../platform/http/http.js';
+import type { Timer } from '../platform/time/clock.js';
 import type { Server } from '../store/server/server.js';
 import type { ApiMember, AuditAction } from './api-types.js';
 import type { Audit } from './audit.js';

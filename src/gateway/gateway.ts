@@ -12,8 +12,8 @@ import {
   type HttpRequest,
   type HttpResponse,
   listenHttp,
-} from '../platform/http.js';
-import { listenOrExplain } from '../platform/listen.js';
+} from '../platform/http/http.js';
+import { listenOrExplain } from '../platform/network/listen.js';
 import { type Response, responseOf } from '../service/response.js';
 import { Router } from '../service/router.js';
 import { grpcEndpointOf } from '../store/settings/grpc-address.js';
@@ -73,7 +73,7 @@ async function openGrpc(
   const onError = (error: unknown): void => logger.error('gRPC call failed', { error });
   try {
     // Loaded on demand, because grpc-js slows down start-up.
-    const { listenGrpc } = await import('../platform/grpc.js');
+    const { listenGrpc } = await import('./platform/grpc.js');
     const services = [
       queueService((...call) => gateway.answerRoute(...call)),
       new HealthService(server),

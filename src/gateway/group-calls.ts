@@ -1,6 +1,6 @@
 // Promise wrappers for the node's own Raft reads and writes. They reject with a ReplyError.
 
-import { pause } from '../platform/deadline.js';
+import { pause } from '../platform/time/deadline.js';
 import { NODE } from '../store/machine/acl/users.js';
 import type { Group } from '../store/replica/group.js';
 import { ErrorReply } from '../store/resp/reply.js';

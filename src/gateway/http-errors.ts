@@ -1,12 +1,12 @@
 // Maps store and queue errors to HTTP errors.
 
-import { isOutOfConnections } from '../base/error-replies.js';
 import { OperationalError } from '../base/errors.js';
+import { isOutOfConnections } from '../base/protocol/error-replies.js';
 import { StoreUnavailableError } from '../client/calls/store-errors.js';
 import { EnqueueLimitedError } from '../client/jobs/jobs.js';
 import { ConfigError } from '../config/problem.js';
 import { RefusedChangeError } from '../mail/admin/refusal.js';
-import { HttpError } from '../platform/http.js';
+import { HttpError } from '../platform/http/http.js';
 import { RefusedError } from '../store/server/sharding/link.js';
 import { ReplyError } from './resp-pipeline.js';
 

@@ -3,7 +3,7 @@
 
 import type { JobQueue } from '../client/jobs/jobs.js';
 import type { Presence } from '../client/jobs/presence.js';
-import type { HttpRequest } from '../platform/http.js';
+import type { HttpRequest } from '../platform/http/http.js';
 import type { ApiCaller } from './access/authentication.js';
 import { nameOf } from './access/roles.js';
 

@@ -1,7 +1,7 @@
 // Reads and validates a route's input from the path, the query and the body.
 
-import { fieldProblems, PLAIN_MESSAGES } from '../base/field-problems.js';
-import { HttpError, type HttpRequest } from '../platform/http.js';
+import { fieldProblems, PLAIN_MESSAGES } from '../base/text/field-problems.js';
+import { HttpError, type HttpRequest } from '../platform/http/http.js';
 import { parseLimitedJson } from '../service/json-limit.js';
 import { bodyText } from './body-text.js';
 import type { Route } from './route.js';

@@ -9,7 +9,7 @@ import {
   statsOrProblem,
 } from '../client/jobs/queue-names.js';
 import { QueueView } from '../client/jobs/queue-view.js';
-import type { Clock, Timer } from '../platform/clock.js';
+import type { Clock, Timer } from '../platform/time/clock.js';
 import { type QueueSource, QueueWatch } from './queue-watch.js';
 
 /** Idle timeout after which the census removes its keyspace listener. */

@@ -3,7 +3,7 @@
 
 import type { JobInfo, JobQueue } from '../client/jobs/jobs.js';
 import { GET_ALL, type JobOutline, type JobState, type Range } from '../client/jobs/queue-view.js';
-import { JSON_HEADERS } from '../platform/http.js';
+import { JSON_HEADERS } from '../platform/http/http.js';
 import { Response } from '../service/response.js';
 import type { ApiJob } from './api-types.js';
 import { jobsResponse, jobText } from './job-text.js';

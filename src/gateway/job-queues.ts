@@ -6,7 +6,7 @@ import { JobQueue } from '../client/jobs/queue.js';
 import { displayName, isQueueName, type StatsOrProblem } from '../client/jobs/queue-names.js';
 import { type JobStore, RedisJobStore } from '../client/jobs/store.js';
 import type { Logger } from '../observe/logger.js';
-import { HttpError } from '../platform/http.js';
+import { HttpError } from '../platform/http/http.js';
 import type { RespServer } from '../store/server/connection/resp-server.js';
 import type { ApiCaller } from './access/authentication.js';
 import { nameOf } from './access/roles.js';

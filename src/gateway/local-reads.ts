@@ -3,7 +3,7 @@
 
 import RedisParser from 'redis-parser';
 import type { JobStore } from '../client/jobs/store.js';
-import { pause } from '../platform/deadline.js';
+import { pause } from '../platform/time/deadline.js';
 import type { User } from '../store/machine/acl/users.js';
 import {
   DoubleReply,

@@ -1,6 +1,6 @@
 // Describes the members for the HTTP API. Each node judges liveness from its own peer connections.
 
-import { conditionNames, listedStanding, standingOf } from '../base/conditions.js';
+import { conditionNames, listedStanding, standingOf } from '../base/protocol/conditions.js';
 import type { MemberInfo, PeerInfo } from '../store/replica/group.js';
 import type { Server } from '../store/server/server.js';
 import type { ApiMember, ClusterHealthName, MemberState } from './api-types.js';

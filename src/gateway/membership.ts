@@ -1,6 +1,6 @@
 // Runs membership changes as ordinary commands, so that they get the same checks and audit entries.
 
-import { HttpError } from '../platform/http.js';
+import { HttpError } from '../platform/http/http.js';
 import type { DataClient } from './data-client.js';
 import { withHttpAdvice } from './http-errors.js';
 import { ReplyError } from './resp-pipeline.js';

@@ -1,7 +1,7 @@
 // Forwards commands to the shard that owns their keys. This node has already checked the caller's
 // permissions, and shards trust each other, so forwarded commands run as the node.
 
-import { pause } from '../platform/deadline.js';
+import { pause } from '../platform/time/deadline.js';
 import type { Server } from '../store/server/server.js';
 import { Shards } from '../store/server/sharding/shards.js';
 import { type Argument, CLOSED, type RawReply, ReplyError, RespPipeline } from './resp-pipeline.js';

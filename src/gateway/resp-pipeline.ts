@@ -1,7 +1,7 @@
 // Pipelines commands over a RESP connection and matches the replies to them in order.
 
 import RedisParser from 'redis-parser';
-import { errorCodeOf } from '../base/error-replies.js';
+import { errorCodeOf } from '../base/protocol/error-replies.js';
 import { encodeCommand } from '../store/resp/request.js';
 
 export type Argument = string | Buffer | number;

@@ -2,7 +2,7 @@
 
 import { z } from 'zod';
 import { assert } from '../base/assert.js';
-import type { HttpRequest } from '../platform/http.js';
+import type { HttpRequest } from '../platform/http/http.js';
 import type { RespServer } from '../store/server/connection/resp-server.js';
 import type { ApiCaller } from './access/authentication.js';
 import type { DataClient } from './data-client.js';

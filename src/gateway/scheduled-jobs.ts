@@ -7,8 +7,8 @@ import { isQueueName } from '../client/jobs/queue-names.js';
 import { JobSchedule, repeatedJob } from '../client/jobs/schedule.js';
 import { parsePlan, planTextsIn } from '../client/jobs/slots.js';
 import type { Logger } from '../observe/logger.js';
-import type { Clock, Timer } from '../platform/clock.js';
-import { pause } from '../platform/deadline.js';
+import type { Clock, Timer } from '../platform/time/clock.js';
+import { pause } from '../platform/time/deadline.js';
 import { type QueueSource, QueueWatch } from './queue-watch.js';
 
 /** How often to poll for changed schedules. */

@@ -1,7 +1,7 @@
 // The services that route handlers share.
 
 import type { Logger } from '../observe/logger.js';
-import type { Entropy } from '../platform/entropy.js';
+import type { Entropy } from '../platform/crypto/entropy.js';
 import { Metrics } from '../store/metrics/metrics.js';
 import type { RespServer } from '../store/server/connection/resp-server.js';
 import type { ReloadReport } from '../store/settings/reload.js';

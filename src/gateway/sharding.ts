@@ -1,9 +1,9 @@
 // Which shards and nodes hold which queues. Field names follow RivetQ.
 
-import { keySlot, parseSlots } from '../base/key-slot.js';
-import type { RebalanceStatus, ShardNode, ShardSummary } from '../base/rebalance-status.js';
+import { keySlot, parseSlots } from '../base/protocol/key-slot.js';
+import type { RebalanceStatus, ShardNode, ShardSummary } from '../base/reports/rebalance-status.js';
 import { formatEndpoint } from '../config/endpoint.js';
-import { HttpError } from '../platform/http.js';
+import { HttpError } from '../platform/http/http.js';
 import type { Server } from '../store/server/server.js';
 import { RefusedError } from '../store/server/sharding/link.js';
 import { resolveShard } from '../store/server/sharding/rebalance/find-shard.js';

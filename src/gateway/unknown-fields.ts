@@ -2,7 +2,7 @@
 // them, and a response header lists them because they may be typos.
 
 import { z } from 'zod';
-import { didYouMean } from '../base/suggest.js';
+import { didYouMean } from '../base/text/suggest.js';
 import type { Route } from './route.js';
 
 type JsonSchema = z.core.JSONSchema.BaseSchema;

@@ -20,8 +20,8 @@
 //   <ns>{q}:history...     the mail history (history/streams.ts)
 //   <ns>{q}:test:<token>   string, a node's report to `helios-cli smtp test`
 
-import type { KeyDeclaration } from '../base/key-declarations.js';
-import { keySlot } from '../base/key-slot.js';
+import type { KeyDeclaration } from '../base/protocol/key-declarations.js';
+import { keySlot } from '../base/protocol/key-slot.js';
 import type { Store } from '../client/connection/store.js';
 import { listKeys } from './list-keys.js';
 import { QueueLayout } from './queue-layout.js';

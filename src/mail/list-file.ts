@@ -1,7 +1,7 @@
 // Reads line-based configuration files: strips comments, accepts any line ending, and formats
 // warnings with line numbers.
 
-import { linesOf } from '../base/text-encoding.js';
+import { linesOf } from '../base/text/text-encoding.js';
 
 export interface ListLine {
   /** The 1-based line number. */

@@ -3,7 +3,7 @@
 import { isIP } from 'node:net';
 import type { SMTPServer } from 'smtp-server';
 import { OperationalError } from '../base/errors.js';
-import { aString, type OptionKinds, requireOptions } from '../base/options.js';
+import { aString, type OptionKinds, requireOptions } from '../base/library/options.js';
 import type { StoreCredentials } from '../client/connection/store.js';
 import type { Cluster, WantedState } from '../client/coordination/cluster.js';
 import type { NodeState } from '../client/coordination/view.js';
@@ -13,7 +13,7 @@ import { type Counted, LIMITED_EVENTS } from './limits/limit.js';
 import type { Taken } from './limits/limits.js';
 import type { Caller } from './limits/uses.js';
 import { SmtpNode } from './node/node.js';
-import { systemMailPlatform } from './platform.js';
+import { systemMailPlatform } from './platform/mail-platform.js';
 import type { QueueDepth } from './queue/queue.js';
 import type { CustomServerOptions } from './receive/adapter/program-options.js';
 import type { ListedSession } from './receive/sessions.js';

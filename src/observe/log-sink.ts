@@ -4,9 +4,9 @@
 import { closeSync, constants, fstatSync, openSync, writeSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { OperationalError } from '../base/errors.js';
-import { DiskError } from '../platform/disk-fault.js';
-import { waitForDisk } from '../platform/disk-wait.js';
-import { makeDirectory } from '../platform/make-directory.js';
+import { DiskError } from '../platform/files/disk-fault.js';
+import { waitForDisk } from '../platform/files/disk-wait.js';
+import { makeDirectory } from '../platform/files/make-directory.js';
 
 const BUFFERED_CHARS_MAX = 4 * 1024 * 1024;
 /** Retry delay after EAGAIN. */

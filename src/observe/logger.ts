@@ -3,7 +3,7 @@
 
 import pino from 'pino';
 import { OperationalError } from '../base/errors.js';
-import { escapeControls } from '../base/visible-text.js';
+import { escapeControls } from '../base/text/visible-text.js';
 import { LogSink } from './log-sink.js';
 
 export type LogLevel = 'debug' | 'info' | 'warn' | 'error' | 'silent';

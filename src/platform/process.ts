@@ -7,8 +7,8 @@ import { basename } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { getHeapStatistics, setFlagsFromString } from 'node:v8';
 import { OperationalError } from '../base/errors.js';
-import { clientDescriptors, type DescriptorUsage } from './descriptors.js';
 import { cgroupMemoryLimit } from './memory-limit.js';
+import { clientDescriptors, type DescriptorUsage } from './network/descriptors.js';
 
 /** Memory in bytes. */
 export interface MemoryUsage {
@@ -83,7 +83,7 @@ function memoryUsage(): Omit<MemoryUsage, 'used'> {
   }
 }
 
-/** Where `helios-cli deploy` installs packages (cli/deploy/agent/releases.ts). */
+/** Where `helios-cli deploy` installs packages (deploy/agent/releases.ts). */
 const RELEASES_DIRECTORY = '/opt/helios/releases';
 
 let totalMemory: number | undefined;

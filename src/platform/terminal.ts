@@ -3,7 +3,7 @@
 import { createInterface } from 'node:readline/promises';
 import { Writable } from 'node:stream';
 import { OperationalError, reasonOf } from '../base/errors.js';
-import { decodeText } from '../base/text-encoding.js';
+import { decodeText } from '../base/text/text-encoding.js';
 
 const LF = 10;
 

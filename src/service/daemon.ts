@@ -2,8 +2,8 @@
 // runDaemon(); helios-atlasd parses its own, because it accepts the options of redis-server too.
 
 import { assert } from '../base/assert.js';
-import type { ConfigStatus } from '../base/config-status.js';
 import { OperationalError } from '../base/errors.js';
+import type { ConfigStatus } from '../base/reports/config-status.js';
 import { REDACTED } from '../config/kinds.js';
 import { ConfigError } from '../config/problem.js';
 import type { Program, Rows, Setting, Values } from '../config/setting.js';
@@ -15,10 +15,10 @@ import {
   secretArguments,
 } from '../config/sources.js';
 import type { LogOutput } from '../observe/logger.js';
-import { systemClock } from '../platform/clock.js';
-import type { CertificateFiles } from '../platform/credential-files.js';
+import type { CertificateFiles } from '../platform/network/credential-files.js';
 import { hideInProcessList, packageVersion } from '../platform/process.js';
 import { notifyReady } from '../platform/service-manager.js';
+import { systemClock } from '../platform/time/clock.js';
 import { type CredentialFiles, certificateProblems, Reloader, secretFilesOf } from './reloader.js';
 import { handleSignals, type SignalTarget } from './signals.js';
 

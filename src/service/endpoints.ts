@@ -14,8 +14,8 @@ import {
   type HttpListener,
   type HttpResponse,
   listenHttp,
-} from '../platform/http.js';
-import { listenOrExplain, withIpv4Fallback } from '../platform/listen.js';
+} from '../platform/http/http.js';
+import { listenOrExplain, withIpv4Fallback } from '../platform/network/listen.js';
 import { json, plainText } from './response.js';
 import { type Routable, Router } from './router.js';
 

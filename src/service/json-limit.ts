@@ -1,7 +1,7 @@
 // Parses a client's JSON within a limit on its values. Parsed JSON can take 50 times the memory of
 // its text, so the size of a body is no bound. The limit also bounds the depth.
 
-import { HttpError } from '../platform/http.js';
+import { HttpError } from '../platform/http/http.js';
 import { containersNamed, countValues } from './json-source.js';
 
 /** The largest payload or result of a job, 256 KB, has at most 131,072 values. */

@@ -2,19 +2,19 @@
 // Kubernetes and certbot replace them without a signal. That loads only the certificates: an edit
 // of the configuration file may be unfinished, and must not hold up a renewal.
 
-import type { ConfigStatus } from '../base/config-status.js';
 import { OperationalError } from '../base/errors.js';
+import type { ConfigStatus } from '../base/reports/config-status.js';
 import { ConfigError } from '../config/problem.js';
 import type { SettingSource } from '../config/sources.js';
 import type { Logger } from '../observe/logger.js';
-import type { Clock, Timer } from '../platform/clock.js';
 import {
   type CertificateFiles,
   certificateFilesProblem,
   fileDigest,
   fileStamp,
   pathsOf,
-} from '../platform/credential-files.js';
+} from '../platform/network/credential-files.js';
+import type { Clock, Timer } from '../platform/time/clock.js';
 
 export interface CredentialFiles {
   readonly certificates: readonly CertificateFiles[];

@@ -1,6 +1,6 @@
 // HTTP responses: JSON, plain text and server-sent events.
 
-import { type HttpResponse, type HttpStream, JSON_HEADERS } from '../platform/http.js';
+import { type HttpResponse, type HttpStream, JSON_HEADERS } from '../platform/http/http.js';
 
 /** An explicit response. Handlers can also return a plain value, which is sent as JSON. */
 export class Response implements HttpResponse {

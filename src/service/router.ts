@@ -1,7 +1,7 @@
 // The HTTP router of all daemons: finds a request's route by method and path. HEAD matches GET.
 
 import type { HTTPMethod, HTTPVersion, Instance } from 'find-my-way';
-import { HttpError } from '../platform/http.js';
+import { HttpError } from '../platform/http/http.js';
 
 export interface Routable {
   readonly method: string;

@@ -1,11 +1,11 @@
 // An in-process job store that runs the real commands and scripts, without network or disk.
 
 import RedisParser from 'redis-parser';
-import { argumentError } from '../base/options.js';
+import { argumentError } from '../base/library/options.js';
 import { type RedisClient, RedisJobStore, type StoreValue } from '../client/jobs/store.js';
-import type { Clock } from '../platform/clock.js';
-import { libraryClock } from '../platform/library-clock.js';
+import { libraryClock } from '../client/platform/library-clock.js';
 import { readLuaBinary } from '../platform/lua-binary.js';
+import type { Clock } from '../platform/time/clock.js';
 import { LuaInterpreter } from '../store/lua/lua-vm.js';
 import { Machine } from '../store/machine/machine.js';
 import { encodeReply } from '../store/resp/encoder.js';

@@ -1,9 +1,9 @@
 // A fake clock that tests advance manually.
 
-import { Heap } from '../base/heap.js';
-import { argumentError, requireNumber } from '../base/options.js';
-import type { Clock, Timer } from '../platform/clock.js';
-import { libraryClock } from '../platform/library-clock.js';
+import { Heap } from '../base/collections/heap.js';
+import { argumentError, requireNumber } from '../base/library/options.js';
+import { libraryClock } from '../client/platform/library-clock.js';
+import type { Clock, Timer } from '../platform/time/clock.js';
 
 interface FakeTimer {
   readonly at: number;

@@ -1,9 +1,9 @@
-// Doubles are printed with the same digits as by Redis 7.2 (base/grisu.ts), for all magnitudes and
+// Doubles are printed with the same digits as by Redis 7.2 (base/text/grisu.ts), for all magnitudes and
 // lengths.
 
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { formatDouble } from '../../src/base/numbers.js';
-import { Rng } from '../../src/base/rng.js';
+import { formatDouble } from '../../src/base/text/numbers.js';
+import { Rng } from '../../src/store/base/rng.js';
 import { HAS_REDIS, HAS_REDIS_7_2 } from '../harness/redis-server.js';
 import { Comparison } from './comparison.js';
 

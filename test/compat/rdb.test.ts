@@ -3,8 +3,8 @@
 import { execFileSync } from 'node:child_process';
 import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { Rng } from '../../src/base/rng.js';
-import { systemDisk } from '../../src/platform/disk.js';
+import { systemDisk } from '../../src/platform/files/disk.js';
+import { Rng } from '../../src/store/base/rng.js';
 import { HashValue } from '../../src/store/keyspace/hash.js';
 import { Keyspace } from '../../src/store/keyspace/keyspace.js';
 import { dumpValue, restoreValue } from '../../src/store/storage/rdb/dump.js';

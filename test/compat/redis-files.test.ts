@@ -3,7 +3,7 @@
 import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import * as fc from 'fast-check';
 import { afterAll, describe, expect, it } from 'vitest';
-import { systemDisk } from '../../src/platform/disk.js';
+import { systemDisk } from '../../src/platform/files/disk.js';
 import { Keyspace } from '../../src/store/keyspace/keyspace.js';
 import { AofReader } from '../../src/store/storage/aof-reader.js';
 import {

@@ -5,7 +5,7 @@ import { rmSync } from 'node:fs';
 import * as fc from 'fast-check';
 import { Redis } from 'ioredis';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { parseInfo } from '../../src/base/info-reply.js';
+import { parseInfo } from '../../src/base/protocol/info-reply.js';
 import { type Daemon, startAlone } from '../harness/daemon.js';
 import { databaseContents } from '../harness/database-contents.js';
 import { HAS_FIELD_TIMES, HAS_REDIS, RedisServer } from '../harness/redis-server.js';

@@ -1,7 +1,7 @@
 // Turns replies of both sides into comparable trees: the bytes of redis-server (RESP2 or RESP3) and
 // our Reply objects. It does not use src/store/resp, so that an error there is noticed.
 
-import { formatDouble } from '../../src/base/numbers.js';
+import { formatDouble } from '../../src/base/text/numbers.js';
 import { encodeReply } from '../../src/store/resp/encoder.js';
 import {
   AttributedReply,

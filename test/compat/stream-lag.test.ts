@@ -3,7 +3,7 @@
 
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { EXACT_LAG_LEVEL } from '../../src/base/feature-levels.js';
-import { Rng } from '../../src/base/rng.js';
+import { Rng } from '../../src/store/base/rng.js';
 import type { MapReply } from '../../src/store/resp/reply.js';
 import { LoneMachine } from '../harness/lone-machine.js';
 import { plain } from '../harness/plain-reply.js';

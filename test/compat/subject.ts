@@ -2,7 +2,7 @@
 // sockets. SELECT, arity and unknown commands are handled here, since the server normally handles
 // them.
 
-import { Rng } from '../../src/base/rng.js';
+import { Rng } from '../../src/store/base/rng.js';
 import { arityMatches } from '../../src/store/commands/catalogue.js';
 import { wrongArity } from '../../src/store/commands/errors.js';
 import { MemoryBudget } from '../../src/store/commands/memory-budget.js';

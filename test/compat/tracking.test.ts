@@ -4,7 +4,7 @@
 import { rmSync } from 'node:fs';
 import { connect, type Socket } from 'node:net';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { Rng } from '../../src/base/rng.js';
+import { Rng } from '../../src/store/base/rng.js';
 import { resp } from '../harness/raw-client.js';
 import { HAS_REDIS, RedisServer } from '../harness/redis-server.js';
 import { tries } from '../harness/scale.js';

@@ -5,7 +5,7 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it, onTestFinished } from 'vitest';
-import { keySlot } from '../../src/base/key-slot.js';
+import { keySlot } from '../../src/base/protocol/key-slot.js';
 import type { Daemon } from '../harness/daemon.js';
 import { REPOSITORY } from '../harness/repository.js';
 import { ask } from '../harness/resp-client.js';

@@ -4,7 +4,7 @@
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
-import { keySlot } from '../../src/base/key-slot.js';
+import { keySlot } from '../../src/base/protocol/key-slot.js';
 import { ATLASD, Daemon } from '../harness/daemon.js';
 import {
   hasPrivateNetworks,

@@ -8,7 +8,7 @@ import { Redis } from 'ioredis';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { SharedState } from '../../src/client/coordination/shared-state.js';
 import { RedisJobStore } from '../../src/client/jobs/store.js';
-import { systemClock } from '../../src/platform/clock.js';
+import { systemClock } from '../../src/platform/time/clock.js';
 import { allocateNodes, Cluster } from '../harness/cluster.js';
 import { Daemon, memberFlags } from '../harness/daemon.js';
 import { blockWith } from '../harness/manual.js';

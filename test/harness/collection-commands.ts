@@ -1,6 +1,6 @@
 // Seeded commands on a few hashes, sets, sorted sets and lists, with changing packing limits.
 
-import type { Rng } from '../../src/base/rng.js';
+import type { Rng } from '../../src/store/base/rng.js';
 
 /**
  * H, U, Z, L: the key of a hash, set, sorted set or list; K: any key; E: an element; S: a score; I:

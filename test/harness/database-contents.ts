@@ -1,7 +1,7 @@
 // The contents of a database as text, to compare servers.
 
 import type { Redis } from 'ioredis';
-import { formatDouble, parseDouble } from '../../src/base/numbers.js';
+import { formatDouble, parseDouble } from '../../src/base/text/numbers.js';
 import { HAS_FIELD_TIMES } from './redis-server.js';
 
 /** Maps each key to its type, expiry and value. Sorts collections that have no defined order. */

@@ -1,7 +1,7 @@
 // Compares the data of several servers. Expiry of a key is an entry of the log like any other and
 // can happen at any moment, so digests are comparable only at the same index.
 
-import { parseInfo } from '../../src/base/info-reply.js';
+import { parseInfo } from '../../src/base/protocol/info-reply.js';
 import { RespClient } from './resp-client.js';
 import { eventually } from './waiting.js';
 

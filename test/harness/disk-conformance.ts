@@ -2,7 +2,7 @@
 // them on the real disk, and test/sim/disk.test.ts on the simulated one.
 
 import { expect, it } from 'vitest';
-import { type Disk, type DiskFile, readBytes } from '../../src/platform/disk.js';
+import { type Disk, type DiskFile, readBytes } from '../../src/platform/files/disk.js';
 
 const bytes = (text: string): Buffer => Buffer.from(text, 'latin1');
 

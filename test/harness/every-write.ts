@@ -1,7 +1,7 @@
 // Generates plausible calls of every write command from the command table and its syntaxes, so that
 // tests cover a new command as soon as it has a row.
 
-import type { Rng } from '../../src/base/rng.js';
+import type { Rng } from '../../src/store/base/rng.js';
 import { dataRows } from '../../src/store/commands/registry.js';
 import type { Command } from '../../src/store/commands/spec.js';
 import { type SyntaxNode, syntaxTree } from '../../src/store/commands/syntax-tree.js';

@@ -8,7 +8,7 @@ import type { TestProject } from 'vitest/node';
 import { isBuildStale, isStale } from '../../scripts/stale-build.mjs';
 import { REPOSITORY } from './repository.js';
 
-const PROGRAMS_STAMP = 'dist/programs/.built';
+const PROGRAMS_STAMP = 'dist/test-programs/.built';
 
 /** The ways in which a test reaches dist/. */
 const USES_BUILD =

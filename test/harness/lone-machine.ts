@@ -1,9 +1,9 @@
 // A state machine without a log: each write is an entry of its own.
 
 import { writeFileSync } from 'node:fs';
-import type { LogRecord, MemoryLimits } from '../../src/base/log-entry.js';
-import { systemDisk } from '../../src/platform/disk.js';
+import { systemDisk } from '../../src/platform/files/disk.js';
 import { readLuaBinary } from '../../src/platform/lua-binary.js';
+import type { LogRecord, MemoryLimits } from '../../src/store/base/log-entry.js';
 import { dataCommands } from '../../src/store/commands/registry.js';
 import { LuaInterpreter } from '../../src/store/lua/lua-vm.js';
 import { NODE } from '../../src/store/machine/acl/users.js';

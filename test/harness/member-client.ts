@@ -2,10 +2,10 @@
 
 import { readFileSync } from 'node:fs';
 import { connect, type TLSSocket } from 'node:tls';
-import { systemKeys } from '../../src/platform/member-keys.js';
-import { TlsMemberNet } from '../../src/platform/member-net.js';
 import type { Greeting, MemberIdentity } from '../../src/store/peer/handshake.js';
 import { PeerNet } from '../../src/store/peer/peer-net.js';
+import { systemKeys } from '../../src/store/platform/members/member-keys.js';
+import { TlsMemberNet } from '../../src/store/platform/members/member-net.js';
 import type { Daemon } from './daemon.js';
 import { RawClient } from './raw-client.js';
 

@@ -1,7 +1,7 @@
 // Draws calls that could make two parsers of one command disagree: options are repeated and
 // reordered, and keys and other operands are spelled like options.
 
-import type { Rng } from '../../src/base/rng.js';
+import type { Rng } from '../../src/store/base/rng.js';
 import { dataRows } from '../../src/store/commands/registry.js';
 import type { Command } from '../../src/store/commands/spec.js';
 import { type SyntaxNode, syntaxTree } from '../../src/store/commands/syntax-tree.js';

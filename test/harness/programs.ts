@@ -76,7 +76,7 @@ export function runCompiled(
   args: readonly string[],
   msMax: number,
 ): Promise<ProcessResult> {
-  const file = join(REPOSITORY, `dist/programs/test/${name}.js`);
+  const file = join(REPOSITORY, `dist/test-programs/test/${name}.js`);
   if (!existsSync(file)) throw new Error(`${file} is missing: npm run tool -- compile makes it`);
   return run(process.execPath, [file, ...args], { msMax });
 }

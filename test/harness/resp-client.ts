@@ -3,7 +3,7 @@
 
 import { createConnection, type Socket } from 'node:net';
 import RedisParser from 'redis-parser';
-import { type InfoReply, parseInfo } from '../../src/base/info-reply.js';
+import { type InfoReply, parseInfo } from '../../src/base/protocol/info-reply.js';
 
 export type Command = readonly string[];
 

@@ -3,7 +3,6 @@
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { configure } from '../../src/atlasd/configure.js';
 import type { Rows, Values } from '../../src/config/setting.js';
 import type { Loaded, ParsedInvocation } from '../../src/config/sources.js';
 import { loadPolicyConfig } from '../../src/mail/policy/config.js';
@@ -12,6 +11,7 @@ import { loadProxyConfig } from '../../src/mail/proxy/config.js';
 import type { ProxyConfig } from '../../src/mail/proxy/settings.js';
 import { loadMailConfig } from '../../src/mail/settings/config.js';
 import type { MailConfig } from '../../src/mail/settings/settings.js';
+import { configure } from '../../src/programs/atlasd/configure.js';
 import { Settings } from '../../src/store/server/settings/settings.js';
 import { type Config, loadConfig } from '../../src/store/settings/load.js';
 

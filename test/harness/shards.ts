@@ -2,7 +2,7 @@
 
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
-import { keySlot } from '../../src/base/key-slot.js';
+import { keySlot } from '../../src/base/protocol/key-slot.js';
 import { type Daemon, type DaemonOptions, startAlone } from './daemon.js';
 import { ask, RespClient } from './resp-client.js';
 import { temporaryDirectory } from './temporary-directory.js';

@@ -2,8 +2,8 @@
 // power cut leaves on it.
 
 import { describe, expect, it } from 'vitest';
-import { Rng } from '../../src/base/rng.js';
-import type { Disk } from '../../src/platform/disk.js';
+import type { Disk } from '../../src/platform/files/disk.js';
+import { Rng } from '../../src/store/base/rng.js';
 import { append, diskConformance, sync } from '../harness/disk-conformance.js';
 import { type DiskOptions, SimDisk } from './cluster/disk.js';
 import type { Actor, Events } from './cluster/events.js';

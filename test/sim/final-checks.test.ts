@@ -2,7 +2,7 @@
 // a simulated clock does.
 
 import { describe, expect, it } from 'vitest';
-import type { Rng } from '../../src/base/rng.js';
+import type { Rng } from '../../src/store/base/rng.js';
 import type { Operation } from './cluster/client.js';
 import { write } from './cluster/operations.js';
 import { SlotClients } from './cluster/slot-clients.js';

@@ -105,7 +105,7 @@ export const POP_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'stops-without-confirming',
-    file: 'atlasd/node-lifecycle.ts',
+    file: 'programs/atlasd/node-lifecycle.ts',
     from: 'await this.#popSettler?.finish();',
     to: '',
     profile: 'pop-rules',

@@ -50,7 +50,7 @@ export const REBALANCE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'pins-are-ignored',
-    file: 'base/rebalance-plan.ts',
+    file: 'base/reports/rebalance-plan.ts',
     from: 'new Set(pinned)',
     to: 'new Set(pinned.slice(0, 0))',
     profile,

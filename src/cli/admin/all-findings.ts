@@ -1,11 +1,11 @@
 // Collects the findings of all health checks, for `status` and `doctor`.
 
-import { hasErrorCode } from '../../base/error-replies.js';
+import { hasErrorCode } from '../../base/protocol/error-replies.js';
 import type { StoreView } from '../../diagnostics/cluster-view.js';
 import { diagnose, mailServiceFindings } from '../../diagnostics/diagnose.js';
 import type { Finding } from '../../diagnostics/findings.js';
 import { type ShardReport, slotFindings } from '../../diagnostics/slot-findings.js';
-import { systemClock } from '../../platform/clock.js';
+import { systemClock } from '../../platform/time/clock.js';
 import type { CliSession } from './session.js';
 import { shardSyncFindings } from './shards/shard-sync.js';
 import { listShards, ShardClients, type ShardView } from './shards/shard-view.js';

@@ -1,8 +1,8 @@
 // Records a subcommand in the cluster's audit log.
 
-import { resultText } from '../../base/audit-text.js';
-import { isUnsupported } from '../../base/error-replies.js';
 import { reasonOf } from '../../base/errors.js';
+import { isUnsupported } from '../../base/protocol/error-replies.js';
+import { resultText } from '../../base/reports/audit-text.js';
 import type { CliSession } from './session.js';
 import type { Answer } from './subcommand.js';
 

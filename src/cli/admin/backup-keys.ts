@@ -5,13 +5,17 @@ import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { InvalidArgumentError } from 'commander';
 import { reasonOf } from '../../base/errors.js';
-import { decodeTextLossily } from '../../base/text-encoding.js';
+import { decodeTextLossily } from '../../base/text/text-encoding.js';
 import { ageRecipient } from '../../config/age-recipient.js';
 import { words } from '../../config/kinds.js';
 import { InvalidValue } from '../../config/problem.js';
-import { AgeError, ageRecipientOf, generateAgeIdentity } from '../../platform/age-thread.js';
-import { isoTime } from '../../platform/iso-time.js';
+import { isoTime } from '../../platform/time/iso-time.js';
 import type { BackupKey } from '../../store/backup/target.js';
+import {
+  AgeError,
+  ageRecipientOf,
+  generateAgeIdentity,
+} from '../../store/platform/age/age-thread.js';
 import { CliError, withCliError } from './errors.js';
 import type { Answer, Subcommand, SubcommandOption } from './subcommand.js';
 

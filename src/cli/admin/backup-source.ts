@@ -2,15 +2,15 @@
 // backups of its cluster, wherever they are.
 
 import { basename, dirname } from 'node:path';
-import { isMeantAsUrl } from '../../base/backup-location.js';
-import { systemDisk } from '../../platform/disk.js';
+import { isMeantAsUrl } from '../../base/addresses/backup-location.js';
+import { DeploymentDirectory, STATE_FILE } from '../../deploy/init/directory.js';
+import type { NodeFolder } from '../../deploy/node-folder.js';
+import { systemDisk } from '../../platform/files/disk.js';
 import { hasBackups, noBackupsError } from '../../store/backup/catalogue.js';
 import { withKeys } from '../../store/backup/encryption.js';
 import { isBackupName } from '../../store/backup/names.js';
 import { openSource } from '../../store/backup/open-target.js';
 import type { BackupTarget } from '../../store/backup/target.js';
-import type { NodeFolder } from '../deploy/node-folder.js';
-import { DeploymentDirectory, STATE_FILE } from '../init/directory.js';
 import { readBackupKeys } from './backup-keys.js';
 import { CliError } from './errors.js';
 import type { CliSession } from './session.js';
@@ -47,7 +47,7 @@ export async function withBackupSource<T>(
 ): Promise<T> {
   const directory = directoryOf(from);
   if (!directory.has(STATE_FILE)) return use(await openSource(from, systemDisk, session.variable));
-  const { readNodeFolders } = await import('../deploy/node-folder.js');
+  const { readNodeFolders } = await import('../../deploy/node-folder.js');
   return withNodeBackups(session, from, readNodeFolders(directory), use, onUnreachable);
 }
 
@@ -59,7 +59,7 @@ export async function withNodeBackups<T>(
   use: (place: BackupTarget) => Promise<T>,
   onUnreachable: (problem: string) => void,
 ): Promise<T> {
-  const { HostBackups } = await import('../deploy/host-backups.js');
+  const { HostBackups } = await import('../../deploy/host-backups.js');
   const only = isBackupName(basename(from)) ? basename(from) : '';
   const nodes = folders.filter(({ backupTo }) => backupTo !== '');
   const bucket = nodes.find(({ backupTo }) => isMeantAsUrl(backupTo));
@@ -73,7 +73,7 @@ export async function withNodeBackups<T>(
         'the nodes have different values of backup_to; pass one of them to --from',
       );
     }
-    const { openNodeBucket } = await import('../deploy/node-bucket.js');
+    const { openNodeBucket } = await import('../../deploy/node-bucket.js');
     return useIfFilled(await openNodeBucket(bucket, only, session.variable));
   }
   const place = new HostBackups(from.replace(/(?<=.)\/+$/, ''));

@@ -3,9 +3,9 @@
 
 import { randomBytes } from 'node:crypto';
 import { reasonOf } from '../../base/errors.js';
-import { bytesText } from '../../base/quantities.js';
-import { systemDisk } from '../../platform/disk.js';
-import { isoTime } from '../../platform/iso-time.js';
+import { bytesText } from '../../base/text/quantities.js';
+import { systemDisk } from '../../platform/files/disk.js';
+import { isoTime } from '../../platform/time/iso-time.js';
 import { abortStaleUploads } from '../../store/backup/abandoned.js';
 import { listBackups, noBackupsError, type StoredBackup } from '../../store/backup/catalogue.js';
 import { clearTextRefusal } from '../../store/backup/lineage.js';

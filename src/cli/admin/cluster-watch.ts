@@ -1,7 +1,7 @@
 // Polls the state of all members, combining the leader's view with each member's own INFO.
 // Connections stay open between polls.
 
-import { isUnknownCommand } from '../../base/error-replies.js';
+import { isUnknownCommand } from '../../base/protocol/error-replies.js';
 import { parseEndpoint } from '../../config/endpoint.js';
 import { InvalidValue } from '../../config/problem.js';
 import { infoOf, type MemberView, type StoreView } from '../../diagnostics/cluster-view.js';

@@ -51,7 +51,7 @@ export const DEPLOY_SUBCOMMAND: Subcommand = {
   async run({ session, args: nodes, given }) {
     const problem = conflictIn(nodes, given) || restoreConflictIn(given, nodes);
     if (problem !== '') return usageError(session, problem);
-    const { deploy } = await import('../deploy/deploy.js');
+    const { deploy } = await import('../../deploy/deploy.js');
     return deploy(session, directoryOf(given), {
       goal: GOALS.find((goal) => given[goal] === true) ?? 'deploy',
       // Shell completion gives the path of a folder.

@@ -1,7 +1,7 @@
 // `doctor`: what is wrong with the cluster, and what to do about it.
 
-import type { KeyMemoryReport } from '../../base/inspection.js';
-import { bytesText, pluralize } from '../../base/quantities.js';
+import type { KeyMemoryReport } from '../../base/reports/inspection.js';
+import { bytesText, pluralize } from '../../base/text/quantities.js';
 import { formatEndpoint } from '../../config/endpoint.js';
 import type { StoreView } from '../../diagnostics/cluster-view.js';
 import { staleHostFindings } from '../../diagnostics/config-findings.js';

@@ -1,6 +1,6 @@
 // Subcommands that create, list and delete change feeds.
 
-import { bytesText, countText } from '../../base/quantities.js';
+import { bytesText, countText } from '../../base/text/quantities.js';
 import { CliError } from './errors.js';
 import type { CommandWords } from './node-client.js';
 import { fieldsOf } from './replies.js';

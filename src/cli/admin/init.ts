@@ -2,10 +2,14 @@
 
 import { resolve } from 'node:path';
 import { InvalidArgumentError } from 'commander';
-import { type BucketLocation, isMeantAsUrl, parseBucketUrl } from '../../base/backup-location.js';
-import type { Deployment, DeploymentAdditions } from '../init/deployment.js';
-import { DeploymentDirectory } from '../init/directory.js';
-import { LOCAL_BACKUPS, PROFILE_FILE, shellWord } from '../init/templates.js';
+import {
+  type BucketLocation,
+  isMeantAsUrl,
+  parseBucketUrl,
+} from '../../base/addresses/backup-location.js';
+import type { Deployment, DeploymentAdditions } from '../../deploy/init/deployment.js';
+import { DeploymentDirectory } from '../../deploy/init/directory.js';
+import { LOCAL_BACKUPS, PROFILE_FILE, shellWord } from '../../deploy/init/templates.js';
 import { BACKUP_KEY_FILE, newBackupKey, parseRecipients } from './backup-keys.js';
 import { CliError } from './errors.js';
 import type { Answer, Flags, Subcommand, SubcommandOption } from './subcommand.js';
@@ -130,7 +134,7 @@ function initSubcommand(action: Action, spec: Omit<Subcommand, 'run'>): Subcomma
 }
 
 /** Loaded lazily, to keep its libraries out of the start-up of other subcommands. */
-const loadDeployment = () => import('../init/deployment.js');
+const loadDeployment = () => import('../../deploy/init/deployment.js');
 
 async function open(directory: DeploymentDirectory): Promise<Deployment> {
   return (await loadDeployment()).Deployment.open(directory);
@@ -216,7 +220,7 @@ function withNextStep(directory: DeploymentDirectory, lines: readonly string[]):
 
 async function renew(directory: DeploymentDirectory) {
   const skipped = await (await open(directory)).renew();
-  const { CERTIFICATE_DAYS } = await import('../init/certificates.js');
+  const { CERTIFICATE_DAYS } = await import('../../deploy/init/certificates.js');
   const advice = 'Renew it yourself, or delete it and repeat this command.';
   return [
     ...skipped.map((folder) => `Warning: kept another CA's certificate in ${folder}. ${advice}`),

@@ -1,13 +1,13 @@
 // Subcommands that change jobs in a queue, or delete it.
 
-import { actionText } from '../../base/audit-text.js';
-import { pluralize } from '../../base/quantities.js';
+import { actionText } from '../../base/reports/audit-text.js';
+import { pluralize } from '../../base/text/quantities.js';
 import { JsonText } from '../../client/jobs/json-text.js';
 import { moveJobs } from '../../client/jobs/move.js';
 import type { JobQueue } from '../../client/jobs/queue.js';
 import { ONLY_IN } from '../../client/jobs/queue-admin.js';
 import type { JobState } from '../../client/jobs/queue-view.js';
-import { systemClock } from '../../platform/clock.js';
+import { systemClock } from '../../platform/time/clock.js';
 import { CliError } from './errors.js';
 import { JOB_STATES, openJobQueue, requireQueue } from './jobs.js';
 import type { Answer, CliCall, Flags, Subcommand, SubcommandOption } from './subcommand.js';

@@ -2,7 +2,7 @@
 
 import { NoResultError } from '../../client/jobs/results.js';
 import { nextRunAt, serverSidePlan } from '../../client/jobs/schedule.js';
-import { isoTime } from '../../platform/iso-time.js';
+import { isoTime } from '../../platform/time/iso-time.js';
 import { CliError } from './errors.js';
 import { openJobQueue, requireQueue } from './jobs.js';
 import type { Answer, CliCall, Subcommand } from './subcommand.js';

@@ -1,7 +1,7 @@
 // Subcommands for job queues (src/client/jobs). For the mail queue, see queue.ts.
 
-import { actionText } from '../../base/audit-text.js';
-import { countText, formatDuration, pluralize } from '../../base/quantities.js';
+import { actionText } from '../../base/reports/audit-text.js';
+import { countText, formatDuration, pluralize } from '../../base/text/quantities.js';
 import { JsonText } from '../../client/jobs/json-text.js';
 import { JobQueue } from '../../client/jobs/queue.js';
 import { displayName, statsOrProblem } from '../../client/jobs/queue-names.js';

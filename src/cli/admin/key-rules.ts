@@ -1,8 +1,8 @@
 // `key-rules`: shows and changes which keys may be evicted.
 
-import type { KeyRulesReport } from '../../base/inspection.js';
-import { bytesText, countText } from '../../base/quantities.js';
-import { ruleName, ruleProblem } from '../../base/rule-labels.js';
+import type { KeyRulesReport } from '../../base/reports/inspection.js';
+import { ruleName, ruleProblem } from '../../base/reports/rule-labels.js';
+import { bytesText, countText } from '../../base/text/quantities.js';
 import { type Subcommand, usageError } from './subcommand.js';
 import { table } from './table.js';
 import { showReport } from './usage.js';

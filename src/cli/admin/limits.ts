@@ -1,7 +1,7 @@
 // Subcommands that show and reset what a client, user or key has used of a rate limit.
 
-import type { LimitUsage } from '../../base/limit-usage.js';
-import { countText, pluralize } from '../../base/quantities.js';
+import type { LimitUsage } from '../../base/reports/limit-usage.js';
+import { countText, pluralize } from '../../base/text/quantities.js';
 import {
   LimitUsages,
   resetActionText,

@@ -1,11 +1,11 @@
 // `queue budget`: overrides the warm-up budget of a source address.
 
-import { canonicalIp } from '../../base/ip-address.js';
-import { pluralize } from '../../base/quantities.js';
+import { canonicalIp } from '../../base/addresses/ip-address.js';
+import { pluralize } from '../../base/text/quantities.js';
 import { SlotStore } from '../../mail/deliver/scheduling/slot-store.js';
 import { budgetField } from '../../mail/queue/warm-up-budgets.js';
-import { systemClock } from '../../platform/clock.js';
-import { pause } from '../../platform/deadline.js';
+import { systemClock } from '../../platform/time/clock.js';
+import { pause } from '../../platform/time/deadline.js';
 import { CliError } from './errors.js';
 import { mailKeyPrefix, NAMESPACE } from './mail-nodes.js';
 import type { Subcommand } from './subcommand.js';

@@ -1,6 +1,6 @@
 // Formats the mail destinations for the terminal.
 
-import { countText, formatDuration, pluralize } from '../../base/quantities.js';
+import { countText, formatDuration, pluralize } from '../../base/text/quantities.js';
 import type {
   DestinationOverview,
   DestinationReport,

@@ -1,8 +1,8 @@
 // `queue history`, and the timelines that other queue subcommands print.
 
 import { InvalidArgumentError } from 'commander';
-import { bytesText, pluralize } from '../../base/quantities.js';
-import { escapeControls } from '../../base/visible-text.js';
+import { bytesText, pluralize } from '../../base/text/quantities.js';
+import { escapeControls } from '../../base/text/visible-text.js';
 import { StoreUnavailableError } from '../../client/connection/store.js';
 import type {
   HistoryPage,
@@ -20,8 +20,8 @@ import {
 } from '../../mail/history/query.js';
 import { describeReach, type MailHistory } from '../../mail/history/reader.js';
 import { QueueControl } from '../../mail/queue/queue-control.js';
-import { systemClock } from '../../platform/clock.js';
-import { pause } from '../../platform/deadline.js';
+import { systemClock } from '../../platform/time/clock.js';
+import { pause } from '../../platform/time/deadline.js';
 import { CliError } from './errors.js';
 import { messageFilterOptions } from './mail-filter.js';
 import { mailKeyPrefix, NAMESPACE } from './mail-nodes.js';

@@ -1,6 +1,6 @@
 // `smtp limits`: recent rate limit rejections by SMTP nodes and helios-policy servers.
 
-import { countText, pluralize } from '../../base/quantities.js';
+import { countText, pluralize } from '../../base/text/quantities.js';
 import { lookAtCluster } from '../../client/coordination/cluster.js';
 import { policyPrefix, sumRefusals } from '../../client/coordination/refusals.js';
 import type { ClusterNode } from '../../client/coordination/view.js';

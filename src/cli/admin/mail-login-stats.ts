@@ -1,6 +1,6 @@
 // `smtp logins stats`: what each login has sent, and what became of it.
 
-import { countText } from '../../base/quantities.js';
+import { countText } from '../../base/text/quantities.js';
 import { InvalidValue } from '../../config/problem.js';
 import { parseLoginScope } from '../../mail/address/login-scope.js';
 import { COUNTED_DAYS, LOGIN_OUTCOMES, readLoginStats } from '../../mail/queue/login-counts.js';

@@ -1,7 +1,7 @@
 // Subcommands that list SMTP nodes and control their maintenance mode.
 
-import { actionText } from '../../base/audit-text.js';
-import { formatDuration, pluralize } from '../../base/quantities.js';
+import { actionText } from '../../base/reports/audit-text.js';
+import { formatDuration, pluralize } from '../../base/text/quantities.js';
 import {
   forgetNode,
   lookAtCluster,
@@ -9,8 +9,8 @@ import {
   wantState,
 } from '../../client/coordination/cluster.js';
 import type { ClusterNode, ClusterView } from '../../client/coordination/view.js';
-import { systemClock } from '../../platform/clock.js';
-import { pause } from '../../platform/deadline.js';
+import { systemClock } from '../../platform/time/clock.js';
+import { pause } from '../../platform/time/deadline.js';
 import { CliError } from './errors.js';
 import type { Answer, CliCall, Flags, Subcommand, SubcommandOption } from './subcommand.js';
 import { table } from './table.js';

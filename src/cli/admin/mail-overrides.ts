@@ -1,7 +1,7 @@
 // Subcommands that override a limit for one user, domain or network, on all mail nodes and policy
 // servers.
 
-import { actionText } from '../../base/audit-text.js';
+import { actionText } from '../../base/reports/audit-text.js';
 import { removeOverride, setOverride } from '../../mail/admin/overrides.js';
 import { OverrideStore } from '../../mail/limits/override-store.js';
 import type { Override } from '../../mail/list-types.js';

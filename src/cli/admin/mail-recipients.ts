@@ -1,8 +1,8 @@
 // `smtp forget-recipients`: clears the cache of recipient verification for all mail nodes.
 
 import { Cluster } from 'ioredis';
-import { escapeGlob } from '../../base/glob.js';
-import { pluralize } from '../../base/quantities.js';
+import { escapeGlob } from '../../base/text/glob.js';
+import { pluralize } from '../../base/text/quantities.js';
 import { domainOf, parseDomainEntry } from '../../mail/address/domains.js';
 import { mailKeys } from '../../mail/keys.js';
 import { CliError } from './errors.js';

@@ -3,7 +3,7 @@
 
 import { randomBytes } from 'node:crypto';
 import { reasonOf } from '../../base/errors.js';
-import { countText, pluralize } from '../../base/quantities.js';
+import { countText, pluralize } from '../../base/text/quantities.js';
 import { lookAtCluster } from '../../client/coordination/cluster.js';
 import type { ClusterNode } from '../../client/coordination/view.js';
 import type { JobStore } from '../../client/jobs/store.js';

@@ -1,8 +1,8 @@
 // Subcommands that list and change the members of a cluster.
 
-import { parseInfo } from '../../base/info-reply.js';
-import { systemClock } from '../../platform/clock.js';
-import { pause } from '../../platform/deadline.js';
+import { parseInfo } from '../../base/protocol/info-reply.js';
+import { systemClock } from '../../platform/time/clock.js';
+import { pause } from '../../platform/time/deadline.js';
 import { formatReply } from './data.js';
 import { CliError } from './errors.js';
 import { RECOVER_SUBCOMMAND } from './recover.js';

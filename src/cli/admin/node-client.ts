@@ -2,11 +2,15 @@
 
 import type { ConnectionOptions } from 'node:tls';
 import { Redis } from 'ioredis';
-import { isErrorReply, isLoginRejected, isOutOfConnections } from '../../base/error-replies.js';
+import {
+  isErrorReply,
+  isLoginRejected,
+  isOutOfConnections,
+} from '../../base/protocol/error-replies.js';
 import { challengingConnector } from '../../client/connection/challenge.js';
 import { formatEndpoint } from '../../config/endpoint.js';
-import { systemClock } from '../../platform/clock.js';
-import { settledWithin, within } from '../../platform/deadline.js';
+import { systemClock } from '../../platform/time/clock.js';
+import { settledWithin, within } from '../../platform/time/deadline.js';
 import { LoginRejectedError, NodeTimeoutError, UnreachableError } from './errors.js';
 
 export interface NodeAddress {

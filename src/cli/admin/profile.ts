@@ -4,7 +4,7 @@
 import { readFileSync } from 'node:fs';
 import { dirname, resolve } from 'node:path';
 import { reasonOf } from '../../base/errors.js';
-import { decodeText } from '../../base/text-encoding.js';
+import { decodeText } from '../../base/text/text-encoding.js';
 import { parseStoreUrl, type StoreAddress } from '../../client/connection/store-url.js';
 import { CliError } from './errors.js';
 

@@ -1,7 +1,7 @@
 // Mail queue subcommands. They talk to the store directly, so no mail node needs to be running.
 
-import { actionText } from '../../base/audit-text.js';
-import { bytesText, countText, formatDuration, pluralize } from '../../base/quantities.js';
+import { actionText } from '../../base/reports/audit-text.js';
+import { bytesText, countText, formatDuration, pluralize } from '../../base/text/quantities.js';
 import { nullIfDenied } from '../../client/jobs/store.js';
 import { parseQueueAddressFilter } from '../../mail/history/message-filter.js';
 import { describeReach } from '../../mail/history/reader.js';
@@ -17,8 +17,8 @@ import {
   QueueControl,
 } from '../../mail/queue/queue-control.js';
 import { describeRefusal, type ResendRefusal } from '../../mail/queue/resend.js';
-import { systemClock } from '../../platform/clock.js';
-import { pause } from '../../platform/deadline.js';
+import { systemClock } from '../../platform/time/clock.js';
+import { pause } from '../../platform/time/deadline.js';
 import { CliError } from './errors.js';
 import { BUDGET_SUBCOMMAND } from './mail-budget.js';
 import { overviewLines, restrictionLines } from './mail-destinations.js';

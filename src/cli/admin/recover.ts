@@ -1,7 +1,7 @@
 // `helios-cli recover`. The node compares its log with those of the other survivors. It has no link
 // to a member that has set its log aside, so this program compares those logs.
 
-import { restoreCommand, SET_ASIDE_RUNBOOK } from '../../base/set-aside-log.js';
+import { restoreCommand, SET_ASIDE_RUNBOOK } from '../../base/reports/set-aside-log.js';
 import { hasLog, isAsNewAs, newestSetAsideLog } from '../../diagnostics/set-aside-advice.js';
 import { lookAtMembers } from './cluster-watch.js';
 import { formatReply } from './data.js';

@@ -2,10 +2,10 @@
 // new cluster's first node.
 
 import { InvalidArgumentError } from 'commander';
-import { actionText } from '../../base/audit-text.js';
+import { actionText } from '../../base/reports/audit-text.js';
 import { integer, type Kind, list, nodeId } from '../../config/kinds.js';
 import { InvalidValue } from '../../config/problem.js';
-import { isoTime } from '../../platform/iso-time.js';
+import { isoTime } from '../../platform/time/iso-time.js';
 import { olderBackupError } from '../../store/backup/catalogue.js';
 import { parseRestorePoint, type RestorePoint } from '../../store/backup/moment.js';
 import type { BackupTarget } from '../../store/backup/target.js';

@@ -1,9 +1,9 @@
 // The context of a subcommand: connections to the cluster, and the terminal.
 
 import type { ConnectionOptions } from 'node:tls';
-import { hasErrorCode, type NotExecutedCode } from '../../base/error-replies.js';
 import { reasonOf } from '../../base/errors.js';
-import { parseInfo } from '../../base/info-reply.js';
+import { hasErrorCode, type NotExecutedCode } from '../../base/protocol/error-replies.js';
+import { parseInfo } from '../../base/protocol/info-reply.js';
 import { callPathOf } from '../../client/calls/call-path.js';
 import { discoverNodes, usableHosts } from '../../client/connection/discovery.js';
 import { isCommandTimeout, Store } from '../../client/connection/store.js';
@@ -15,8 +15,8 @@ import {
 } from '../../client/connection/store-url.js';
 import type { JobStore } from '../../client/jobs/store.js';
 import { silentLogger } from '../../observe/logger.js';
-import { systemClock } from '../../platform/clock.js';
-import { pause } from '../../platform/deadline.js';
+import { systemClock } from '../../platform/time/clock.js';
+import { pause } from '../../platform/time/deadline.js';
 import { CliError, NodeTimeoutError, UnreachableError } from './errors.js';
 import {
   type CommandWords,

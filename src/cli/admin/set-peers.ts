@@ -2,14 +2,14 @@
 // view, so the command can be interrupted and repeated.
 
 import { lookup } from 'node:dns/promises';
-import { isRemovedMember } from '../../base/error-replies.js';
 import { reasonOf } from '../../base/errors.js';
+import { isRemovedMember } from '../../base/protocol/error-replies.js';
 import { formatEndpoint, parseEndpoint } from '../../config/endpoint.js';
 import { type Peer, parsePeer } from '../../config/peers.js';
 import { InvalidValue } from '../../config/problem.js';
 import { infoOf, type StoreView } from '../../diagnostics/cluster-view.js';
-import { systemClock } from '../../platform/clock.js';
-import { pause } from '../../platform/deadline.js';
+import { systemClock } from '../../platform/time/clock.js';
+import { pause } from '../../platform/time/deadline.js';
 import { lookAtMembers } from './cluster-watch.js';
 import { CliError } from './errors.js';
 import type { NodeAddress } from './node-client.js';

@@ -3,7 +3,7 @@
 import { once } from 'node:events';
 import { connect, isIPv6, type Socket } from 'node:net';
 import { connect as connectTls } from 'node:tls';
-import { canonicalIp } from '../../base/ip-address.js';
+import { canonicalIp } from '../../base/addresses/ip-address.js';
 import type { Endpoint } from '../../config/endpoint.js';
 import { Balancers } from '../../mail/address/balancers.js';
 

@@ -1,7 +1,7 @@
 // `status`: prints a table of the members, and any health findings.
 
-import { conditionNames } from '../../base/conditions.js';
-import { bytesText, countText } from '../../base/quantities.js';
+import { conditionNames } from '../../base/protocol/conditions.js';
+import { bytesText, countText } from '../../base/text/quantities.js';
 import {
   infoOf,
   keysIn,

@@ -1,6 +1,6 @@
 // Formats tables and paragraphs for the terminal.
 
-import { splitAdvice } from '../../base/advice-commands.js';
+import { splitAdvice } from '../../base/reports/advice-commands.js';
 
 /** A heading that starts with a space makes its column right-aligned. */
 export function table(heading: readonly string[], rows: readonly (readonly string[])[]): string[] {

@@ -2,7 +2,7 @@
 // characters escaped, also to pipes and files, which may reach a terminal later.
 
 import { StringDecoder } from 'node:string_decoder';
-import { escapeControls } from '../../base/visible-text.js';
+import { escapeControls } from '../../base/text/visible-text.js';
 
 export interface Terminal {
   /** Prints a line. */

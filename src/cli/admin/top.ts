@@ -1,7 +1,7 @@
 // `top`: a live view of each member's load and the most expensive commands.
 
-import type { InfoName } from '../../base/info-names.js';
-import { bytesText, countText } from '../../base/quantities.js';
+import type { InfoName } from '../../base/protocol/info-names.js';
+import { bytesText, countText } from '../../base/text/quantities.js';
 import {
   type InfoFields,
   type MemberView,
@@ -9,8 +9,8 @@ import {
   type StoreView,
 } from '../../diagnostics/cluster-view.js';
 import { stateOf } from '../../diagnostics/member-views.js';
-import { systemClock } from '../../platform/clock.js';
-import { pause } from '../../platform/deadline.js';
+import { systemClock } from '../../platform/time/clock.js';
+import { pause } from '../../platform/time/deadline.js';
 import { ClusterWatch } from './cluster-watch.js';
 import { summary } from './status.js';
 import type { CliCall, Subcommand } from './subcommand.js';

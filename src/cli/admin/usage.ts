@@ -1,14 +1,14 @@
 // `memory`, `cpu` and `slowlog`: who uses the memory and the CPU, across all nodes and shards.
 
-import { isUnknownCommand } from '../../base/error-replies.js';
+import { isUnknownCommand } from '../../base/protocol/error-replies.js';
 import type {
   CommandLoad,
   CpuReport,
   KeyMemoryReport,
   PartialReport,
   SlowlogReport,
-} from '../../base/inspection.js';
-import { bytesText, countText, pluralize } from '../../base/quantities.js';
+} from '../../base/reports/inspection.js';
+import { bytesText, countText, pluralize } from '../../base/text/quantities.js';
 import { CliError } from './errors.js';
 import type { CommandWords } from './node-client.js';
 import type { CliSession } from './session.js';

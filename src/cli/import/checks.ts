@@ -1,6 +1,6 @@
 // The checks before an import that need none of its data. They change nothing on either side.
 
-import { keyCounts } from '../../base/info-reply.js';
+import { keyCounts } from '../../base/protocol/info-reply.js';
 import type { ImportStatus } from '../../store/commands/spec.js';
 import { hasAnyPrefix } from '../../store/keyspace/database.js';
 import { DATABASE_COUNT } from '../../store/keyspace/keyspace.js';

@@ -1,7 +1,7 @@
 // Compares keys of the paused source with the target. Only replicated state counts, so a correct
 // Redis replica would pass too.
 
-import { parseInfo } from '../../base/info-reply.js';
+import { parseInfo } from '../../base/protocol/info-reply.js';
 import { Registers } from '../../store/commands/hyperloglog/registers.js';
 import { textOf } from '../../store/commands/typed-lookup.js';
 import { Digest } from '../../store/keyspace/digest.js';

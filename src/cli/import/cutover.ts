@@ -2,7 +2,7 @@
 // fences the source and opens the target. At no time do both sides accept writes.
 
 import { reasonOf } from '../../base/errors.js';
-import { keyCounts } from '../../base/info-reply.js';
+import { keyCounts } from '../../base/protocol/info-reply.js';
 import { CliError, UnreachableError } from '../admin/errors.js';
 import { findDifference } from './comparison.js';
 import type { Feed } from './feed.js';

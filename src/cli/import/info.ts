@@ -1,6 +1,6 @@
 // Reads values from the INFO and CONFIG GET replies of the source and the target.
 
-import type { InfoReply } from '../../base/info-reply.js';
+import type { InfoReply } from '../../base/protocol/info-reply.js';
 
 /** The value in the reply to CONFIG GET for one parameter; null if there is none. */
 export function configText(reply: unknown): string | null {

@@ -1,7 +1,7 @@
 // Turns values and oversized commands into commands of bounded size, so that the size of a key is
 // not limited by the largest request that the target accepts.
 
-import { formatDouble } from '../../base/numbers.js';
+import { formatDouble } from '../../base/text/numbers.js';
 import { textOf } from '../../store/commands/typed-lookup.js';
 import type { HashValue } from '../../store/keyspace/hash.js';
 import { Idempotency } from '../../store/keyspace/idempotency.js';

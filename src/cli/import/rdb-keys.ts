@@ -1,11 +1,11 @@
 // Reads an RDB file a few keys at a time, so the file may be larger than memory.
 
-import type { ByteSpan } from '../../base/latin1.js';
-import { systemClock } from '../../platform/clock.js';
-import { systemDisk } from '../../platform/disk.js';
-import { Pacer } from '../../platform/pacer.js';
+import type { ByteSpan } from '../../base/text/latin1.js';
+import { systemDisk } from '../../platform/files/disk.js';
+import { systemClock } from '../../platform/time/clock.js';
 import { DATABASE_COUNT, Keyspace } from '../../store/keyspace/keyspace.js';
 import { valueBytes } from '../../store/keyspace/value.js';
+import { Pacer } from '../../store/platform/pacer.js';
 import { loadRdb } from '../../store/storage/rdb/reader.js';
 import { UnsupportedData } from '../../store/storage/rdb/unsupported.js';
 import { CliError } from '../admin/errors.js';

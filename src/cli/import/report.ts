@@ -1,6 +1,6 @@
 // What the checks before an import have found. Each line says what to do.
 
-import { isErrorReply } from '../../base/error-replies.js';
+import { isErrorReply } from '../../base/protocol/error-replies.js';
 import { CliError } from '../admin/errors.js';
 
 export interface ImportFinding {

@@ -1,9 +1,9 @@
 // Copies keys with SCAN and DUMP, for sources that cannot be replicated. Writers must be stopped;
 // the source's command statistics reveal whether they were.
 
-import { isErrorReply } from '../../base/error-replies.js';
-import { keyCounts } from '../../base/info-reply.js';
-import { STRING_BYTES_MAX } from '../../base/latin1.js';
+import { isErrorReply } from '../../base/protocol/error-replies.js';
+import { keyCounts } from '../../base/protocol/info-reply.js';
+import { STRING_BYTES_MAX } from '../../base/text/latin1.js';
 import { dataCommands } from '../../store/commands/registry.js';
 import { DATABASE_COUNT, Keyspace } from '../../store/keyspace/keyspace.js';
 import {

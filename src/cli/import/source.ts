@@ -1,8 +1,8 @@
 // The control connection to a source server: everything except the replication stream.
 
 import { setTimeout as pause } from 'node:timers/promises';
-import { hasErrorCode, isErrorReply } from '../../base/error-replies.js';
-import { type InfoReply, parseInfo } from '../../base/info-reply.js';
+import { hasErrorCode, isErrorReply } from '../../base/protocol/error-replies.js';
+import { type InfoReply, parseInfo } from '../../base/protocol/info-reply.js';
 import { formatEndpoint } from '../../config/endpoint.js';
 import { CliError, UnreachableError } from '../admin/errors.js';
 import {

@@ -1,7 +1,7 @@
 // Parses a replication stream. Unlike a file reader, it returns each command as soon as its last
 // byte arrives, and it tracks the position from which an interrupted import can resume.
 
-import { STRING_BYTES_MAX } from '../../base/latin1.js';
+import { STRING_BYTES_MAX } from '../../base/text/latin1.js';
 import { CliError } from '../admin/errors.js';
 
 export type KeyCommand = readonly [db: number, args: readonly string[]];

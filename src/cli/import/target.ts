@@ -4,10 +4,10 @@
 import { randomUUID } from 'node:crypto';
 import { setTimeout as pause } from 'node:timers/promises';
 import { isDeepStrictEqual } from 'node:util';
-import { type ErrorCode, hasErrorCode, isErrorReply } from '../../base/error-replies.js';
 import { reasonOf } from '../../base/errors.js';
 import { PARTIAL_IMPORT_LEVEL } from '../../base/feature-levels.js';
-import { type InfoReply, keyCounts, parseInfo } from '../../base/info-reply.js';
+import { type ErrorCode, hasErrorCode, isErrorReply } from '../../base/protocol/error-replies.js';
+import { type InfoReply, keyCounts, parseInfo } from '../../base/protocol/info-reply.js';
 import type { ImportStatus } from '../../store/commands/spec.js';
 import type { DataSize } from '../../store/keyspace/data-size.js';
 import { CliError, UnreachableError } from '../admin/errors.js';

@@ -1,8 +1,8 @@
 // Chooses whose backups to restore, in a location that has those of several clusters.
 
 import { OperationalError } from '../../base/errors.js';
-import { bytesText, pluralize } from '../../base/quantities.js';
-import { isoTime } from '../../platform/iso-time.js';
+import { bytesText, pluralize } from '../../base/text/quantities.js';
+import { isoTime } from '../../platform/time/iso-time.js';
 import {
   type BackupCatalogue,
   backupsByCluster,

@@ -2,8 +2,8 @@
 // before the flush, and merges the lists, overrides and then the queue into the running cluster.
 // A source that ends before the flush is merged too, but the loss then stays reported.
 
-import { keySlot } from '../../base/key-slot.js';
-import { pluralize } from '../../base/quantities.js';
+import { keySlot } from '../../base/protocol/key-slot.js';
+import { pluralize } from '../../base/text/quantities.js';
 import { infoOf } from '../../diagnostics/cluster-view.js';
 import { mailKeys } from '../../mail/keys.js';
 import { OverrideStore, parseOverride } from '../../mail/limits/override-store.js';
@@ -15,7 +15,7 @@ import {
   type SavedMarkers,
 } from '../../mail/lists/flush-markers.js';
 import { BODY_QUEUE, MESSAGE_QUEUE, QueueLayout } from '../../mail/queue-layout.js';
-import { isoTime } from '../../platform/iso-time.js';
+import { isoTime } from '../../platform/time/iso-time.js';
 import { hasBackups } from '../../store/backup/catalogue.js';
 import { isWithin, type RestorePoint } from '../../store/backup/moment.js';
 import { isBucket } from '../../store/backup/open-target.js';

@@ -1,11 +1,11 @@
 // helios-cli log: prints what happened to a key, and when.
 
-import { isoTime } from '../../platform/iso-time.js';
-import { systemPlatform } from '../../platform/platform.js';
+import { isoTime } from '../../platform/time/iso-time.js';
 import type { Variables } from '../../store/backup/bucket.js';
 import { hasBackups, listBackups, type StoredBackup } from '../../store/backup/catalogue.js';
 import { problemOfBackup } from '../../store/backup/restorable.js';
 import type { BackupTarget } from '../../store/backup/target.js';
+import { systemPlatform } from '../../store/platform/platform.js';
 import type { KeyEvent } from '../../store/replica/boot/key-expiry.js';
 import { keyHistory } from '../../store/replica/boot/key-history.js';
 import { allCommands } from '../../store/server/commands/registry.js';

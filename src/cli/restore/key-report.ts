@@ -1,8 +1,8 @@
 // Counts what a restore of keys has done, and reports it to the operator.
 
-import { bytesText, pluralize } from '../../base/quantities.js';
+import { bytesText, pluralize } from '../../base/text/quantities.js';
 import { describeLoss } from '../../mail/lists/flush-markers.js';
-import { isoTime } from '../../platform/iso-time.js';
+import { isoTime } from '../../platform/time/iso-time.js';
 import type { TimedIndex } from '../../store/backup/moment.js';
 import { type Answer, STATUS } from '../admin/subcommand.js';
 import { quoteKey } from '../import/large-values.js';

@@ -2,8 +2,8 @@
 // retried after a failover or a slot migration.
 
 import { setTimeout as pause } from 'node:timers/promises';
-import { classifyReply, hasErrorCode, isErrorReply } from '../../base/error-replies.js';
-import { keySlot } from '../../base/key-slot.js';
+import { classifyReply, hasErrorCode, isErrorReply } from '../../base/protocol/error-replies.js';
+import { keySlot } from '../../base/protocol/key-slot.js';
 import { formatEndpoint } from '../../config/endpoint.js';
 import { UnreachableError } from '../admin/errors.js';
 import { NodeClient } from '../admin/node-client.js';

@@ -1,7 +1,7 @@
 // Recognizes the keys of the queues in a running cluster, by the same layout as ProtectedKeys does
 // in a keyspace. A queue may be newer than the backup, and use a name that the backup has too.
 
-import { hasErrorCode } from '../../base/error-replies.js';
+import { hasErrorCode } from '../../base/protocol/error-replies.js';
 import {
   COUNTS_FIELD,
   COUNTS_KEY,
@@ -12,7 +12,7 @@ import {
   SETTINGS_FIELD,
   SETTINGS_KEY,
   TAGS_MAX,
-} from '../../base/queue-rules.js';
+} from '../../base/protocol/queue-rules.js';
 import { isQueueName } from '../../client/jobs/queue-names.js';
 import type { LiveCluster } from './live-cluster.js';
 

@@ -1,7 +1,7 @@
 // What the store's code needs to load a backup or a data directory without a node.
 
 import { formatText, type LogFields } from '../../observe/logger.js';
-import { systemPlatform } from '../../platform/platform.js';
+import { systemPlatform } from '../../store/platform/platform.js';
 import { allCommands } from '../../store/server/commands/registry.js';
 import type { Warn } from './messages.js';
 

@@ -1,8 +1,8 @@
 // Merges the logins, DKIM keys, settings and suppressions of a backup into the running cluster, one
 // by one. Whatever the cluster or a running mail node knows is newer, and takes precedence.
 
-import { concurrencyLimit } from '../../base/concurrency-limit.js';
-import { pluralize } from '../../base/quantities.js';
+import { concurrencyLimit } from '../../base/async/concurrency-limit.js';
+import { pluralize } from '../../base/text/quantities.js';
 import { type JobStore, nullIfDenied } from '../../client/jobs/store.js';
 import { decodeSuppression } from '../../mail/address/suppression-entry.js';
 import { type ListKeys, listKeys } from '../../mail/list-keys.js';
@@ -17,7 +17,7 @@ import {
   writeRecord,
 } from '../../mail/lists/sealed-store.js';
 import { SuppressionStore } from '../../mail/lists/suppression-store.js';
-import { systemClock } from '../../platform/clock.js';
+import { systemClock } from '../../platform/time/clock.js';
 import type { Database } from '../../store/keyspace/database.js';
 import { SortedSetValue } from '../../store/keyspace/sorted-set.js';
 import { CliError } from '../admin/errors.js';

@@ -1,6 +1,6 @@
 // Adds the queued mail of a backup to the running queue, on hold and under its old IDs.
 
-import { pluralize } from '../../base/quantities.js';
+import { pluralize } from '../../base/text/quantities.js';
 import { JOURNAL } from '../../client/jobs/journal.js';
 import type { QueueKeys } from '../../client/jobs/keys.js';
 import { HELD_UNTIL } from '../../client/jobs/lua.js';

@@ -1,7 +1,7 @@
 // Warnings and error messages of the subcommands that read data files offline.
 
 import { OperationalError } from '../../base/errors.js';
-import { isoTime } from '../../platform/iso-time.js';
+import { isoTime } from '../../platform/time/iso-time.js';
 import type { ReplayEnd } from '../../store/replica/boot/own-data.js';
 import { DamageError } from '../../store/storage/storage-errors.js';
 

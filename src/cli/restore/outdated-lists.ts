@@ -3,7 +3,7 @@
 // that nobody has changed since.
 
 import { createHash } from 'node:crypto';
-import { pluralize } from '../../base/quantities.js';
+import { pluralize } from '../../base/text/quantities.js';
 import type { JobStore } from '../../client/jobs/store.js';
 import { decodeSuppression } from '../../mail/address/suppression-entry.js';
 import { mailKeys } from '../../mail/keys.js';

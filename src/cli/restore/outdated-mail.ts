@@ -1,7 +1,7 @@
 // A recovery from an older source has restored mail that left the queue before the flush. The
 // history in a newer source tells which, so that releasing the restored mail sends no duplicate.
 
-import { pluralize } from '../../base/quantities.js';
+import { pluralize } from '../../base/text/quantities.js';
 import { HELD_UNTIL } from '../../client/jobs/lua.js';
 import type { JobStore } from '../../client/jobs/store.js';
 import { decodeEvents, isFinal } from '../../mail/history/events.js';
@@ -9,7 +9,7 @@ import type { MailEvent } from '../../mail/history/history-types.js';
 import { BEFORE_ALL, historyKeys } from '../../mail/history/streams.js';
 import { QueueControl } from '../../mail/queue/queue-control.js';
 import { QueueLayout } from '../../mail/queue-layout.js';
-import { systemClock } from '../../platform/clock.js';
+import { systemClock } from '../../platform/time/clock.js';
 import type { Database } from '../../store/keyspace/database.js';
 import { StreamValue } from '../../store/keyspace/stream.js';
 import { savedValue, utf8 } from './saved-values.js';

@@ -4,11 +4,11 @@
 // A large value is built under a temporary key with a TTL and then renamed, so every key appears
 // atomically and a retry is safe.
 
-import { hasErrorCode } from '../../base/error-replies.js';
 import { reasonOf } from '../../base/errors.js';
-import { globMatches } from '../../base/glob.js';
-import { formatSlots, keySlot, SLOTS } from '../../base/key-slot.js';
-import { countText, pluralize } from '../../base/quantities.js';
+import { hasErrorCode } from '../../base/protocol/error-replies.js';
+import { formatSlots, keySlot, SLOTS } from '../../base/protocol/key-slot.js';
+import { globMatches } from '../../base/text/glob.js';
+import { countText, pluralize } from '../../base/text/quantities.js';
 import { type InfoFields, infoOf } from '../../diagnostics/cluster-view.js';
 import { listKeys } from '../../mail/list-keys.js';
 import { hasBackups, type StoredBackup } from '../../store/backup/catalogue.js';

@@ -1,6 +1,6 @@
 // helios-cli restore: creates the data directory of a new cluster's first node from a backup.
 
-import { isoTime } from '../../platform/iso-time.js';
+import { isoTime } from '../../platform/time/iso-time.js';
 import type { Variables } from '../../store/backup/bucket.js';
 import { hasBackups } from '../../store/backup/catalogue.js';
 import type { RestorePoint } from '../../store/backup/moment.js';

@@ -2,7 +2,7 @@
 // clusters may share.
 
 import { type InfoFields, numberIn } from '../../diagnostics/cluster-view.js';
-import { isoTime } from '../../platform/iso-time.js';
+import { isoTime } from '../../platform/time/iso-time.js';
 import {
   backupsByCluster,
   bestBackupFor,

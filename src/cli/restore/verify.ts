@@ -2,7 +2,7 @@
 // its digest with the recorded digest.
 
 import { OperationalError, reasonOf } from '../../base/errors.js';
-import { isoTime } from '../../platform/iso-time.js';
+import { isoTime } from '../../platform/time/iso-time.js';
 import {
   backupsByCluster,
   listBackups,

@@ -2,8 +2,8 @@
 // renamed, so that clients never see a part of it and no request exceeds the node's limits.
 
 import { randomUUID } from 'node:crypto';
-import { hasErrorCode } from '../../base/error-replies.js';
-import { keySlot } from '../../base/key-slot.js';
+import { hasErrorCode } from '../../base/protocol/error-replies.js';
+import { keySlot } from '../../base/protocol/key-slot.js';
 import { type Value, valueBytes } from '../../store/keyspace/value.js';
 import { dumpValue } from '../../store/storage/rdb/dump.js';
 import { PIECE_BYTES, requestBytes, valueCommands } from '../import/large-values.js';

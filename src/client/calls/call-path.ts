@@ -14,8 +14,8 @@
 // the shard still serves reads. Calls that are in flight together may run in any order.
 
 import { FLOOR_VERSION } from '../../base/feature-levels.js';
-import { shareState } from '../../base/package-copies.js';
-import { SharedTimeouts } from '../../platform/deadline.js';
+import { shareState } from '../../base/library/package-copies.js';
+import { SharedTimeouts } from '../../platform/time/deadline.js';
 import { clockOf, type JobStore, type StoreValue, traitsOf } from '../jobs/store.js';
 import { ShardStates, type TransitionListener } from './shard-states.js';
 import { type CallKind, StoreCall, type StoreCallParts } from './store-call.js';

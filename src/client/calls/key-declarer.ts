@@ -1,15 +1,15 @@
 // Declares the libraries' keys to Helios, and warns if another kind of store may evict them.
 // No call waits for a declaration, and the keys under the default prefixes need none.
 
-import { hasErrorCode, isErrorReply } from '../../base/error-replies.js';
 import { reasonOf } from '../../base/errors.js';
-import { parseInfo } from '../../base/info-reply.js';
+import { hasErrorCode, isErrorReply } from '../../base/protocol/error-replies.js';
+import { parseInfo } from '../../base/protocol/info-reply.js';
 import {
   type DeclaredKind,
   isDeclaredByDefault,
   type KeyDeclaration,
-} from '../../base/key-declarations.js';
-import type { Clock } from '../../platform/clock.js';
+} from '../../base/protocol/key-declarations.js';
+import type { Clock } from '../../platform/time/clock.js';
 import { isTemporary } from './store-errors.js';
 
 /** `narrower` replaces `declarations` if the store refuses them to this user. */

@@ -6,9 +6,9 @@
 // Only a probe ends an outage, because a node without a quorum still answers some commands.
 
 import { assert } from '../../base/assert.js';
-import { nextBackoffMs } from '../../base/backoff.js';
+import { nextBackoffMs } from '../../base/async/backoff.js';
 import { reasonOf } from '../../base/errors.js';
-import type { Clock, Timer } from '../../platform/clock.js';
+import type { Clock, Timer } from '../../platform/time/clock.js';
 import { clockOf, type JobStore, lifecycleOf } from '../jobs/store.js';
 import { isTemporary, isWriteRefusal } from './store-errors.js';
 import { TIMES } from './times.js';

@@ -1,10 +1,10 @@
 // The retry loop of all store calls. A call waits out the outages of its shard for as long as its
 // kind allows. It then rejects with StoreUnavailableError.
 
-import { classifyReply } from '../../base/error-replies.js';
 import { reasonOf } from '../../base/errors.js';
-import type { Clock } from '../../platform/clock.js';
-import { pause, settledWithin } from '../../platform/deadline.js';
+import { classifyReply } from '../../base/protocol/error-replies.js';
+import type { Clock } from '../../platform/time/clock.js';
+import { pause, settledWithin } from '../../platform/time/deadline.js';
 import { type JobStore, lifecycleOf } from '../jobs/store.js';
 import { nextRetryMs, type ShardOutage, type ShardStates } from './shard-states.js';
 import { isTemporary, isWriteRefusal, StoreUnavailableError } from './store-errors.js';

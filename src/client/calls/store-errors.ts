@@ -1,8 +1,8 @@
 // The errors of a store that does not answer.
 
-import { classifyReply, hasErrorCode, isErrorReply } from '../../base/error-replies.js';
 import { OperationalError } from '../../base/errors.js';
-import { shareClass } from '../../base/package-copies.js';
+import { shareClass } from '../../base/library/package-copies.js';
+import { classifyReply, hasErrorCode, isErrorReply } from '../../base/protocol/error-replies.js';
 
 /** With `E_STORE_DOWN` the call was not executed. Otherwise its outcome is unknown. */
 export class StoreUnavailableError extends OperationalError {

@@ -7,9 +7,9 @@
 //
 // A suspended store closes when the event loop runs empty, because nothing can connect it then.
 
-import { WeakList } from '../../base/weak-list.js';
-import type { Clock } from '../../platform/clock.js';
-import { onceBeforeExit, TimerGroup } from '../../platform/event-loop.js';
+import type { Clock } from '../../platform/time/clock.js';
+import { onceBeforeExit, TimerGroup } from '../platform/event-loop.js';
+import { WeakList } from './weak-list.js';
 
 /** The view that the libraries have of their store's state. */
 export interface CloseNotifier {

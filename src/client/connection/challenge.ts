@@ -1,19 +1,19 @@
 // Connections on which the node proves the discovery secret before the client sends anything else.
-// platform/discovery-proof.ts describes the exchange.
+// platform/crypto/discovery-proof.ts describes the exchange.
 
 import { randomBytes } from 'node:crypto';
 import { connect as connectTcp, type Socket } from 'node:net';
 import { type ConnectionOptions, connect as connectTls, TLSSocket } from 'node:tls';
 import { AbstractConnector, type RedisOptions } from 'ioredis';
-import { isForeignNode } from '../../base/error-replies.js';
+import { isForeignNode } from '../../base/protocol/error-replies.js';
 import {
   clientProofs,
   type DiscoveryChallenge,
   type ProvenIdentity,
   tlsKeyOf,
   verifyAnswer,
-} from '../../platform/discovery-proof.js';
-import { remoteAddressOf } from '../../platform/net.js';
+} from '../../platform/crypto/discovery-proof.js';
+import { remoteAddressOf } from '../../platform/network/net.js';
 import { TIMES } from '../calls/times.js';
 import type { StoreHost } from './store-url.js';
 

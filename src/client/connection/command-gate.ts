@@ -1,7 +1,7 @@
 // Keeps the order of commands while a store changes its connection: new commands are held until
 // those in flight have finished.
 
-import type { Clock } from '../../platform/clock.js';
+import type { Clock } from '../../platform/time/clock.js';
 
 export class CommandGate {
   readonly #clock: Clock;

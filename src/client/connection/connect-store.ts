@@ -9,14 +9,14 @@ import {
   aString,
   type OptionKinds,
   requireOptions,
-} from '../../base/options.js';
+} from '../../base/library/options.js';
 import type { LogFields, Logger } from '../../observe/logger.js';
-import { settledWithin } from '../../platform/deadline.js';
-import { libraryClock } from '../../platform/library-clock.js';
+import { settledWithin } from '../../platform/time/deadline.js';
 import { callPathOf } from '../calls/call-path.js';
 import { warnProcess } from '../calls/key-declarer.js';
 import { TIMES } from '../calls/times.js';
 import type { JobStore } from '../jobs/store.js';
+import { libraryClock } from '../platform/library-clock.js';
 import { Store, type StoreCredentials } from './store.js';
 import { describeStore, discoverySecretProblem, parseStoreUrl, splitSecrets } from './store-url.js';
 

@@ -3,8 +3,8 @@
 
 import type { ConnectionOptions } from 'node:tls';
 import { reasonOf } from '../../base/errors.js';
-import type { ProvenIdentity } from '../../platform/discovery-proof.js';
-import { findCandidates, type MdnsCandidate } from '../../platform/mdns.js';
+import type { ProvenIdentity } from '../../platform/crypto/discovery-proof.js';
+import { findCandidates, type MdnsCandidate } from '../../platform/network/mdns.js';
 import { ChallengeFailedError, challengeNode, dial } from './challenge.js';
 import { describeHost, type StoreHost } from './store-url.js';
 

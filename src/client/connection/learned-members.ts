@@ -2,9 +2,9 @@
 // in its URL. Also finds the hosts in that URL that would no longer work after a restart.
 
 import { Cluster } from 'ioredis';
-import { hasErrorCode } from '../../base/error-replies.js';
-import { splitHostPort } from '../../base/host-port.js';
-import { type InfoReply, parseInfo } from '../../base/info-reply.js';
+import { splitHostPort } from '../../base/addresses/host-port.js';
+import { hasErrorCode } from '../../base/protocol/error-replies.js';
+import { type InfoReply, parseInfo } from '../../base/protocol/info-reply.js';
 import type { Logger } from '../../observe/logger.js';
 import type { NodeProbes } from './node-probes.js';
 import type { StoreClient, StoreClients } from './store-clients.js';

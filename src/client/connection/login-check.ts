@@ -1,9 +1,9 @@
 // Tests new credentials on a separate connection. Open connections stay logged in, so a wrong
 // password would otherwise go unnoticed until the next reconnection.
 
-import { nextBackoffMs } from '../../base/backoff.js';
+import { nextBackoffMs } from '../../base/async/backoff.js';
 import { reasonOf } from '../../base/errors.js';
-import type { Timer } from '../../platform/clock.js';
+import type { Timer } from '../../platform/time/clock.js';
 import { TIMES } from '../calls/times.js';
 import { NodeProbes } from './node-probes.js';
 import type { StoreClientOptions, StoreClients } from './store-clients.js';

@@ -12,10 +12,10 @@
 // wait meanwhile is a question about the whole shard, which ../calls/shard-states.ts answers.
 
 import { Cluster, type Redis } from 'ioredis';
-import { hasErrorCode } from '../../base/error-replies.js';
-import type { InfoReply } from '../../base/info-reply.js';
-import type { Timer } from '../../platform/clock.js';
-import { settledWithin } from '../../platform/deadline.js';
+import { hasErrorCode } from '../../base/protocol/error-replies.js';
+import type { InfoReply } from '../../base/protocol/info-reply.js';
+import type { Timer } from '../../platform/time/clock.js';
+import { settledWithin } from '../../platform/time/deadline.js';
 import { TIMES } from '../calls/times.js';
 import { CommandGate } from './command-gate.js';
 import { identityIn, type LearnedMember, LearnedMembers, membersIn } from './learned-members.js';

@@ -2,8 +2,8 @@
 
 import type { Redis } from 'ioredis';
 import { reasonOf } from '../../base/errors.js';
-import { type InfoReply, parseInfo } from '../../base/info-reply.js';
-import type { Clock } from '../../platform/clock.js';
+import { type InfoReply, parseInfo } from '../../base/protocol/info-reply.js';
+import type { Clock } from '../../platform/time/clock.js';
 import { TIMES } from '../calls/times.js';
 import { readLine } from './challenge.js';
 import { type StoreClient, type StoreClients, waitForReady } from './store-clients.js';

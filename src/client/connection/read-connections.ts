@@ -3,8 +3,8 @@
 // With slow disks or distant members, every read between two writes would cost a whole commit.
 
 import { Cluster, type Redis } from 'ioredis';
-import { isErrorReply } from '../../base/error-replies.js';
-import type { Clock } from '../../platform/clock.js';
+import { isErrorReply } from '../../base/protocol/error-replies.js';
+import type { Clock } from '../../platform/time/clock.js';
 import { TIMES } from '../calls/times.js';
 import { primaryOf } from '../jobs/store.js';
 import { infoOf } from './node-probes.js';

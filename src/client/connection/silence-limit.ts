@@ -2,7 +2,7 @@
 // off every attempt while the store is slower than that limit, and no call would ever be answered.
 // So the limit follows the slowest recent call, like the retransmission timeout of TCP.
 
-import type { Clock } from '../../platform/clock.js';
+import type { Clock } from '../../platform/time/clock.js';
 
 /** The limit is this multiple of the slowest recent call. */
 const MARGIN = 2;

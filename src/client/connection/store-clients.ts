@@ -3,10 +3,14 @@
 import { connect as connectTcp, type Socket } from 'node:net';
 import { type ConnectionOptions, checkServerIdentity, connect as connectTls } from 'node:tls';
 import { Cluster, Redis, type RedisOptions } from 'ioredis';
-import { hasErrorCode, isMemberDiskError, type NotExecutedCode } from '../../base/error-replies.js';
+import {
+  hasErrorCode,
+  isMemberDiskError,
+  type NotExecutedCode,
+} from '../../base/protocol/error-replies.js';
 import type { Logger } from '../../observe/logger.js';
-import type { Clock } from '../../platform/clock.js';
-import { pause } from '../../platform/deadline.js';
+import type { Clock } from '../../platform/time/clock.js';
+import { pause } from '../../platform/time/deadline.js';
 import { TIMES } from '../calls/times.js';
 import { challengingConnector } from './challenge.js';
 import { discoverNodes, usableHosts } from './discovery.js';

@@ -2,10 +2,10 @@
 // how headless services in Kubernetes and the Consul catalog list the current members.
 
 import { Resolver } from 'node:dns/promises';
+import { singleFlight } from '../../base/async/single-flight.js';
 import { reasonOf } from '../../base/errors.js';
-import { singleFlight } from '../../base/single-flight.js';
 import type { Logger } from '../../observe/logger.js';
-import type { Clock } from '../../platform/clock.js';
+import type { Clock } from '../../platform/time/clock.js';
 import { TIMES } from '../calls/times.js';
 import { describeStore, type StoreAddress, type StoreHost } from './store-url.js';
 

@@ -1,7 +1,7 @@
 // Detects store settings that can lose queued mail. A Redis or Valkey server that is configured as
 // a cache evicts keys when memory is full, or loses them on restart.
 
-import { parseInfo } from '../../base/info-reply.js';
+import { parseInfo } from '../../base/protocol/info-reply.js';
 
 /** `reply` is the store's reply to INFO. */
 export function storeRisks(reply: string): string[] {

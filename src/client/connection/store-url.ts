@@ -9,8 +9,11 @@
 // Schemes that end in s use TLS. User and password are percent-decoded. IPv6 addresses are written
 // in brackets. Errors quote only the scheme, so even a malformed URL cannot leak the password.
 
-import { splitHostPort } from '../../base/host-port.js';
-import { DISCOVERY_NAME, DISCOVERY_SECRET_LENGTH_MIN } from '../../platform/discovery-proof.js';
+import { splitHostPort } from '../../base/addresses/host-port.js';
+import {
+  DISCOVERY_NAME,
+  DISCOVERY_SECRET_LENGTH_MIN,
+} from '../../platform/crypto/discovery-proof.js';
 
 export interface StoreHost {
   /** A name or an address. */

@@ -3,13 +3,22 @@
 // ioredis must not resend anything. The first MOVED reply switches to cluster mode.
 
 import { Cluster, type Redis } from 'ioredis';
-import { type ErrorCode, hasErrorCode, isLoginRejected } from '../../base/error-replies.js';
 import { reasonOf } from '../../base/errors.js';
-import type { KeyDeclaration } from '../../base/key-declarations.js';
-import { anObject, anyValue, type OptionKinds, requireOptions } from '../../base/options.js';
-import type { Clock } from '../../platform/clock.js';
-import { settledWithin } from '../../platform/deadline.js';
-import { type Entropy, systemEntropy } from '../../platform/entropy.js';
+import {
+  anObject,
+  anyValue,
+  type OptionKinds,
+  requireOptions,
+} from '../../base/library/options.js';
+import {
+  type ErrorCode,
+  hasErrorCode,
+  isLoginRejected,
+} from '../../base/protocol/error-replies.js';
+import type { KeyDeclaration } from '../../base/protocol/key-declarations.js';
+import { type Entropy, systemEntropy } from '../../platform/crypto/entropy.js';
+import type { Clock } from '../../platform/time/clock.js';
+import { settledWithin } from '../../platform/time/deadline.js';
 import { callPathOf } from '../calls/call-path.js';
 import { type DeclareKeys, keyDeclarer } from '../calls/key-declarer.js';
 import { isTemporary, StoreUnavailableError } from '../calls/store-errors.js';

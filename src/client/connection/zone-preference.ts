@@ -5,10 +5,10 @@
 import { isDeepStrictEqual } from 'node:util';
 import { Cluster, type Redis } from 'ioredis';
 import { reasonOf } from '../../base/errors.js';
-import { parseInfo } from '../../base/info-reply.js';
+import { parseInfo } from '../../base/protocol/info-reply.js';
 import type { Logger } from '../../observe/logger.js';
-import type { Clock } from '../../platform/clock.js';
-import type { Entropy } from '../../platform/entropy.js';
+import type { Entropy } from '../../platform/crypto/entropy.js';
+import type { Clock } from '../../platform/time/clock.js';
 import { TIMES } from '../calls/times.js';
 import { infoOf, type NodeProbes, readinessOf } from './node-probes.js';
 import type { ShardRoutes, StoreClient, StoreClients } from './store-clients.js';

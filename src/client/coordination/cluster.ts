@@ -3,7 +3,6 @@
 // lease expires is considered failed.
 
 import { EventEmitter } from 'node:events';
-import { guardErrorCallback } from '../../base/error-callback.js';
 import { OperationalError, reasonOf } from '../../base/errors.js';
 import {
   aFunction,
@@ -18,9 +17,10 @@ import {
   requireName,
   requireNumber,
   wholeFrom,
-} from '../../base/options.js';
-import type { Clock, Timer } from '../../platform/clock.js';
+} from '../../base/library/options.js';
+import type { Clock, Timer } from '../../platform/time/clock.js';
 import { callPathOf } from '../calls/call-path.js';
+import { guardErrorCallback } from '../calls/error-callback.js';
 import { clockOf, entropyOf, type JobStore, lifecycleOf, storeTime } from '../jobs/store.js';
 import { LeaderTasks, type LeaderWork } from './leader-tasks.js';
 import { Locks } from './locks.js';

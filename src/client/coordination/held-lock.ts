@@ -2,7 +2,7 @@
 // counts from when a request was sent, because the store may have run the request at once.
 
 import { OperationalError } from '../../base/errors.js';
-import type { Clock } from '../../platform/clock.js';
+import type { Clock } from '../../platform/time/clock.js';
 import type { LockCalls, LockClaim } from './lock-calls.js';
 
 /** Timers and the store's clock count whole milliseconds, so the work is aborted this early. */

@@ -1,7 +1,7 @@
 // Paces the polls of one caller that waits for a lock. Waiters are served in order, so a free lock
 // stays unused until the first one polls. That one therefore polls most often.
 
-import type { Clock } from '../../platform/clock.js';
+import type { Clock } from '../../platform/time/clock.js';
 
 const PAUSE_MS_MIN = 5;
 /** Well below WAITER_MS, after which a waiter loses its place. */

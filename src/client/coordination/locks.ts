@@ -11,8 +11,8 @@ import {
   requireName,
   warnOnce,
   wholeFrom,
-} from '../../base/options.js';
-import type { Clock } from '../../platform/clock.js';
+} from '../../base/library/options.js';
+import type { Clock } from '../../platform/time/clock.js';
 import { isTemporary } from '../calls/store-errors.js';
 import { clockOf, entropyOf, type JobStore } from '../jobs/store.js';
 import { HeldLock } from './held-lock.js';

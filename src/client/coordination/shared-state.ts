@@ -1,9 +1,7 @@
 // Key-value state shared by all members. Each write is applied once, even if it is retried.
 
 import { EventEmitter } from 'node:events';
-import { guardErrorCallback } from '../../base/error-callback.js';
 import { OperationalError } from '../../base/errors.js';
-import { parseInfo } from '../../base/info-reply.js';
 import {
   aFunction,
   aSignal,
@@ -14,10 +12,12 @@ import {
   requireFunction,
   requireName,
   wholeFrom,
-} from '../../base/options.js';
-import { shareClass } from '../../base/package-copies.js';
-import type { Clock } from '../../platform/clock.js';
+} from '../../base/library/options.js';
+import { shareClass } from '../../base/library/package-copies.js';
+import { parseInfo } from '../../base/protocol/info-reply.js';
+import type { Clock } from '../../platform/time/clock.js';
 import { callPathOf } from '../calls/call-path.js';
+import { guardErrorCallback } from '../calls/error-callback.js';
 import { clockOf, entropyOf, type JobStore, lifecycleOf } from '../jobs/store.js';
 import { BackgroundWrites } from './background-writes.js';
 import { change, declareCoordinationKeys, keyOf } from './scripts.js';

@@ -3,7 +3,7 @@
 // the time limit.
 
 import { OperationalError } from '../../base/errors.js';
-import type { Clock, Timer } from '../../platform/clock.js';
+import type { Clock, Timer } from '../../platform/time/clock.js';
 import { failureOf } from './failure-reason.js';
 import type { Job } from './job.js';
 import type { JobQueue } from './queue.js';

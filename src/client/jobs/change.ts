@@ -1,6 +1,6 @@
 // Updates waiting jobs.
 
-import { anyValue, type OptionKinds, requireOptions } from '../../base/options.js';
+import { anyValue, type OptionKinds, requireOptions } from '../../base/library/options.js';
 import {
   checkIdentifier,
   DATA_BYTES_MAX,

@@ -1,6 +1,6 @@
 // Follows the state of an application's own ioredis client, which the application closes itself.
 
-import { systemClock } from '../../platform/clock.js';
+import { systemClock } from '../../platform/time/clock.js';
 import { StoreLifecycle } from '../calls/store-lifecycle.js';
 
 interface WatchedClient {

@@ -1,7 +1,7 @@
 // Tails a queue's event stream (lua/following.lua) on a dedicated connection.
 
-import type { Clock } from '../../platform/clock.js';
-import { pause } from '../../platform/deadline.js';
+import type { Clock } from '../../platform/time/clock.js';
+import { pause } from '../../platform/time/deadline.js';
 import { isTemporary } from '../calls/store-errors.js';
 import { TIMES } from '../calls/times.js';
 import type { QueueKeys } from './keys.js';

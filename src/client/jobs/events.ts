@@ -3,9 +3,9 @@
 // the store is back after an outage.
 
 import { EventEmitter } from 'node:events';
-import { aSignal, requireOptions } from '../../base/options.js';
-import type { Clock } from '../../platform/clock.js';
-import { pause } from '../../platform/deadline.js';
+import { aSignal, requireOptions } from '../../base/library/options.js';
+import type { Clock } from '../../platform/time/clock.js';
+import { pause } from '../../platform/time/deadline.js';
 import { isTemporary } from '../calls/store-errors.js';
 import { TIMES } from '../calls/times.js';
 import { EventFeed, type StoredEvent } from './event-feed.js';

@@ -1,7 +1,7 @@
 // A store that is out of memory or disk space refuses new jobs. Everything that drains a queue has
 // to go on, because nothing else frees the space.
 
-import { isStoreFull } from '../../base/error-replies.js';
+import { isStoreFull } from '../../base/protocol/error-replies.js';
 import * as lua from './lua/texts.js';
 import { script } from './lua.js';
 import type { JobStore, StoreValue } from './store.js';

@@ -2,7 +2,7 @@
 // are collected into batches. Each call has a fixed cost on every store node, so larger batches
 // save CPU time. With no call in flight, a batch is sent at the end of the event loop turn.
 
-import type { Clock, Timer } from '../../platform/clock.js';
+import type { Clock, Timer } from '../../platform/time/clock.js';
 
 /** The longest time that a batch waits for the reply to an earlier batch. */
 export const GROUP_WAIT_MS = 20;

@@ -10,8 +10,8 @@
 // A job with many attempts becomes a suspect later than one with few, although it may have caused
 // the same crashes. Such jobs run beside each other, but not beside a suspect.
 
-import type { Clock } from '../../platform/clock.js';
-import { settledWithin } from '../../platform/deadline.js';
+import type { Clock } from '../../platform/time/clock.js';
+import { settledWithin } from '../../platform/time/deadline.js';
 import type { Job } from './job.js';
 import { LEASE_EXPIRED } from './lua.js';
 import type { LeaseCaller, LeaseReply } from './shared-leases.js';

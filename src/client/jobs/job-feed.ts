@@ -2,7 +2,7 @@
 // keeps watching the queue. A lease that empties the queue therefore wakes no other worker, and
 // this worker waits for a wake-up without polling first.
 
-import type { Clock } from '../../platform/clock.js';
+import type { Clock } from '../../platform/time/clock.js';
 import type { Job } from './job.js';
 import type { LeaseCaller, LeaseReply, SharedLeases } from './shared-leases.js';
 import type { WakeUps } from './wake-ups.js';

@@ -8,9 +8,9 @@ import {
   type OptionKinds,
   orNull,
   requireOptions,
-} from '../../base/options.js';
-import { type Entropy, systemEntropy } from '../../platform/entropy.js';
-import { epochMsOf, type PointInTime } from '../../platform/iso-time.js';
+} from '../../base/library/options.js';
+import { type Entropy, systemEntropy } from '../../platform/crypto/entropy.js';
+import { epochMsOf, type PointInTime } from '../../platform/time/iso-time.js';
 import { DETAILS_PREFIX } from './failure-reason.js';
 import { JOURNAL, type Journaled } from './journal.js';
 import { JsonText } from './json-text.js';

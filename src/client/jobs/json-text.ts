@@ -2,7 +2,7 @@
 // as 12345678901234567890 or 1e400.
 
 import { OperationalError } from '../../base/errors.js';
-import { shareClass } from '../../base/package-copies.js';
+import { shareClass } from '../../base/library/package-copies.js';
 
 /**
  * A string ends at the first quote after an even number of backslashes. A group that repeats for

@@ -37,7 +37,7 @@
 // The set `<prefix>queues` lists all queues, and `<prefix>schedules` lists the queues that have
 // server-side schedules.
 
-import type { KeyDeclaration } from '../../base/key-declarations.js';
+import type { KeyDeclaration } from '../../base/protocol/key-declarations.js';
 
 /** The Redis types of the keys passed to every script, in KEYS order. Later keys are strings. */
 const KEY_TYPES = {

@@ -1,6 +1,6 @@
 // A queue's limits, and their fields in its settings (lua/limits.lua).
 
-import { anyValue, type OptionKinds, requireOptions } from '../../base/options.js';
+import { anyValue, type OptionKinds, requireOptions } from '../../base/library/options.js';
 import { checkIdentifier, integer, invalidJobError } from './job.js';
 
 export interface Limits {

@@ -1,10 +1,10 @@
 // Adapts a client of node-redis, which is the package `redis`.
 
 import { exists, getKeyIndexes } from '@ioredis/commands';
-import { hasReplyText } from '../../base/error-replies.js';
 import { OperationalError } from '../../base/errors.js';
-import { keySlot } from '../../base/key-slot.js';
-import { argumentError } from '../../base/options.js';
+import { argumentError } from '../../base/library/options.js';
+import { hasReplyText } from '../../base/protocol/error-replies.js';
+import { keySlot } from '../../base/protocol/key-slot.js';
 import type { DeclareKeys } from '../calls/key-declarer.js';
 import type { CloseNotifier } from '../calls/store-lifecycle.js';
 import type { Script } from './lua.js';

@@ -1,7 +1,7 @@
 // Large values of jobs, such as the body of a message, in keys of their own. They are stored before
 // the job is added, and expire if it never is. From then on they stay until the job is deleted.
 
-import { requireName, requireNumber } from '../../base/options.js';
+import { requireName, requireNumber } from '../../base/library/options.js';
 import type { QueueKeys } from './keys.js';
 import type { JobStore } from './store.js';
 

@@ -1,7 +1,7 @@
 // Tracks the active workers of a queue. A worker registers with its first job and then every ten
 // seconds while busy, so there is no per-job cost.
 
-import type { Clock, Timer } from '../../platform/clock.js';
+import type { Clock, Timer } from '../../platform/time/clock.js';
 import { writeEvenIfFull } from './full-store.js';
 import { entriesOfHash } from './hash-scan.js';
 import type { QueueKeys } from './keys.js';

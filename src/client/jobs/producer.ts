@@ -1,10 +1,10 @@
 // Adds jobs to a queue, and keeps the queue in the list of all queues.
 
-import { isStoreFull } from '../../base/error-replies.js';
 import { OperationalError, reasonOf } from '../../base/errors.js';
-import { shareClass } from '../../base/package-copies.js';
-import type { Clock } from '../../platform/clock.js';
-import { unlessAborted } from '../../platform/deadline.js';
+import { shareClass } from '../../base/library/package-copies.js';
+import { isStoreFull } from '../../base/protocol/error-replies.js';
+import type { Clock } from '../../platform/time/clock.js';
+import { unlessAborted } from '../../platform/time/deadline.js';
 import { writeEvenIfFull } from './full-store.js';
 import type { BatchTiming } from './group-commit.js';
 import { type NewJob, type PreparedJob, prepareJobTree, splitIntoSteps } from './job.js';

@@ -9,7 +9,7 @@ import {
   requireFunction,
   requireNoOptions,
   requireNumber,
-} from '../../base/options.js';
+} from '../../base/library/options.js';
 import { checkIdentifier, invalidJobError } from './job.js';
 import { JOURNAL, type Journaled } from './journal.js';
 import type { QueueKeys } from './keys.js';

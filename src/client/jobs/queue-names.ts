@@ -1,8 +1,8 @@
 // Validates queue names. Any client can write to the queue list and to queue keys, so one invalid
 // queue must not break the listing of the others.
 
-import { isWrongTypeError } from '../../base/error-replies.js';
 import { OperationalError } from '../../base/errors.js';
+import { isWrongTypeError } from '../../base/protocol/error-replies.js';
 import { invalidJobError } from './job.js';
 import { NO_STATS, type QueueStats } from './queue-view.js';
 

@@ -1,7 +1,12 @@
 // Read-only access to a queue's statistics and jobs. It uses plain commands instead of scripts,
 // which would go through the Raft log.
 
-import { aBoolean, anyValue, type OptionKinds, requireOptions } from '../../base/options.js';
+import {
+  aBoolean,
+  anyValue,
+  type OptionKinds,
+  requireOptions,
+} from '../../base/library/options.js';
 import { checkIdentifier, integer, invalidJobError, type Job, type StoredData } from './job.js';
 import type { KeyName, QueueKeys } from './keys.js';
 import { HELD_UNTIL, RECENT_MINUTES } from './lua.js';

@@ -17,8 +17,8 @@ import {
   requireNoOptions,
   requireOptions,
   wholeFrom,
-} from '../../base/options.js';
-import type { Clock } from '../../platform/clock.js';
+} from '../../base/library/options.js';
+import type { Clock } from '../../platform/time/clock.js';
 import { callPathOf } from '../calls/call-path.js';
 import { argsOf, change, type JobChanges } from './change.js';
 import { EventFeed } from './event-feed.js';

@@ -8,9 +8,9 @@ import {
   aSignal,
   type OptionKinds,
   requireOptions,
-} from '../../base/options.js';
-import { shareClass } from '../../base/package-copies.js';
-import type { Clock } from '../../platform/clock.js';
+} from '../../base/library/options.js';
+import { shareClass } from '../../base/library/package-copies.js';
+import type { Clock } from '../../platform/time/clock.js';
 import { isTemporary } from '../calls/store-errors.js';
 import type { EventFeed, StoredEvent } from './event-feed.js';
 import { checkIdentifier, DATA_BYTES_MAX, integer } from './job.js';

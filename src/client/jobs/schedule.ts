@@ -1,6 +1,5 @@
 // Enqueues recurring jobs by cron expression or interval.
 
-import { guardErrorCallback } from '../../base/error-callback.js';
 import { OperationalError, reasonOf } from '../../base/errors.js';
 import {
   aFunction,
@@ -12,10 +11,11 @@ import {
   numberFrom,
   type OptionKinds,
   oneOf,
-} from '../../base/options.js';
-import { type CronTimes, cronTimes, intervalTimes } from '../../platform/calendar.js';
-import type { Clock, Timer } from '../../platform/clock.js';
-import { isoTime } from '../../platform/iso-time.js';
+} from '../../base/library/options.js';
+import type { Clock, Timer } from '../../platform/time/clock.js';
+import { isoTime } from '../../platform/time/iso-time.js';
+import { guardErrorCallback } from '../calls/error-callback.js';
+import { type CronTimes, cronTimes, intervalTimes } from '../platform/calendar.js';
 import {
   checkIdentifier,
   invalidJobError,

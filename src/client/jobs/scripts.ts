@@ -3,7 +3,7 @@
 // is the step number. Each file in lua/ documents its other KEYS and ARGV. Scripts use the store's
 // clock, and only commands that Redis 6.2 supports.
 
-import { withRole } from '../../base/script-role.js';
+import { withRole } from '../../base/protocol/script-role.js';
 import * as lua from './lua/texts.js';
 import { queueScript, REFUSE_IF_FULL } from './lua.js';
 

@@ -1,8 +1,8 @@
 // Sends a queue's script calls ("steps"). Sequence numbers let the store deduplicate a call that is
 // retried after a lost reply. Operations of one event loop turn are batched into one call.
 
-import { isStoreFull, isWrongTypeError } from '../../base/error-replies.js';
-import type { Clock } from '../../platform/clock.js';
+import { isStoreFull, isWrongTypeError } from '../../base/protocol/error-replies.js';
+import type { Clock } from '../../platform/time/clock.js';
 import { StoreUnavailableError } from '../calls/store-errors.js';
 import type { BatchTiming } from './group-commit.js';
 import { type Journaled, journalArgs, withJournal } from './journal.js';

@@ -1,14 +1,14 @@
 // The store interface that queues use, and its implementation for ioredis.
 
-import { hasErrorCode } from '../../base/error-replies.js';
 import { OperationalError } from '../../base/errors.js';
-import { keySlot } from '../../base/key-slot.js';
-import type { Clock, Timer } from '../../platform/clock.js';
-import { type Entropy, systemEntropy } from '../../platform/entropy.js';
-import { libraryClock } from '../../platform/library-clock.js';
+import { hasErrorCode } from '../../base/protocol/error-replies.js';
+import { keySlot } from '../../base/protocol/key-slot.js';
+import { type Entropy, systemEntropy } from '../../platform/crypto/entropy.js';
+import type { Clock, Timer } from '../../platform/time/clock.js';
 import { type DeclareKeys, keyDeclarer, warnProcess } from '../calls/key-declarer.js';
 import { type CloseNotifier, NEVER_CLOSED, type StoreLifecycle } from '../calls/store-lifecycle.js';
 import { TIMES } from '../calls/times.js';
+import { libraryClock } from '../platform/library-clock.js';
 import { lifecycleOfClient } from './client-lifecycle.js';
 import { LOOK_MS, type Script } from './lua.js';
 

@@ -1,6 +1,6 @@
 // The event subscribers of this process. A test cluster keeps their subscriptions through a reset.
 
-import { shareState } from '../../base/package-copies.js';
+import { shareState } from '../../base/library/package-copies.js';
 
 /** For how long scripts record events after a subscriber's last renewal. */
 export const SUBSCRIPTION_TTL_MS = 30_000;

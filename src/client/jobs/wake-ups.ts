@@ -2,7 +2,7 @@
 // pops the member of `wake` tries to lease jobs, and the lease script adds the member again for the
 // next worker. If a worker crashes in between, the other workers fall back to polling.
 
-import type { Clock } from '../../platform/clock.js';
+import type { Clock } from '../../platform/time/clock.js';
 import { writeEvenIfFull } from './full-store.js';
 import type { QueueKeys } from './keys.js';
 import { type JobStore, pollIntervalMs, type Waiter } from './store.js';

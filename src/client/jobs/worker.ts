@@ -1,6 +1,5 @@
 // Leases jobs from a queue and runs a handler on them concurrently.
 
-import { guardErrorCallback } from '../../base/error-callback.js';
 import {
   aBoolean,
   aFunction,
@@ -13,10 +12,11 @@ import {
   requireFunction,
   requireNumber,
   wholeFrom,
-} from '../../base/options.js';
-import type { Clock } from '../../platform/clock.js';
-import { pause, settledWithin } from '../../platform/deadline.js';
+} from '../../base/library/options.js';
 import { systemProcess } from '../../platform/process.js';
+import type { Clock } from '../../platform/time/clock.js';
+import { pause, settledWithin } from '../../platform/time/deadline.js';
+import { guardErrorCallback } from '../calls/error-callback.js';
 import { ABORT_MS, Attempt, type Handler } from './attempt.js';
 import { describeFailure } from './failure-reason.js';
 import { Isolation } from './isolation.js';

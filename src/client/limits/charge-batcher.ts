@@ -2,7 +2,7 @@
 // the next call, which lowers the cost per event under load. During an outage they wait here.
 
 import { reasonOf } from '../../base/errors.js';
-import type { Clock } from '../../platform/clock.js';
+import type { Clock } from '../../platform/time/clock.js';
 import type { CallPath } from '../calls/call-path.js';
 import type { LimitSteps } from './limit-steps.js';
 import type { NodeCount } from './node-count.js';

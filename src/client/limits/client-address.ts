@@ -1,7 +1,7 @@
 // Finds the address by which a request is limited, and refuses one that would defeat the limit.
 
-import { clientNetwork } from '../../base/ip-address.js';
-import { warnOnce } from '../../base/options.js';
+import { clientNetwork } from '../../base/addresses/ip-address.js';
+import { warnOnce } from '../../base/library/options.js';
 import { limiterError } from './options.js';
 
 /** The parts of a request that show its sender. Each framework has some of them. */

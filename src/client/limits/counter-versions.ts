@@ -1,7 +1,7 @@
 // Counts the changes that this process makes to each counter, which invalidate cached refusals.
 // Counters share a version if their hashes collide, which only costs another check in the store.
 
-import { shareState } from '../../base/package-copies.js';
+import { shareState } from '../../base/library/package-copies.js';
 
 type Counters = readonly { readonly key: string }[];
 

@@ -1,7 +1,7 @@
 // Describes a result in the header fields of a response: Retry-After (RFC 9110 section 10.2.3),
 // those of draft-ietf-httpapi-ratelimit-headers-12, and the older X-RateLimit fields.
 
-import { libraryClock } from '../../platform/library-clock.js';
+import { libraryClock } from '../platform/library-clock.js';
 import type { RateLimitResult } from './result.js';
 
 export interface HeaderFields {

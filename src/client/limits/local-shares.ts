@@ -2,7 +2,7 @@
 // left of the limit when this node last saw its counter, and a known lockout stays in force. Each
 // event that the node admits counts until the limit's algorithm would have released it.
 
-import type { Clock } from '../../platform/clock.js';
+import type { Clock } from '../../platform/time/clock.js';
 import type { LimitDecision } from './charge-batcher.js';
 import { type LimitCharge, type LimitRule, lifetimeOf, PAUSE_MAX_MS, turnsLeft } from './rule.js';
 

@@ -1,9 +1,9 @@
 // Applies a RateLimiter to the requests of node:http, Express, Fastify, Hono and fetch handlers.
 
 import type { IncomingMessage, ServerResponse } from 'node:http';
-import { aFunction, kindOf, type OptionKinds } from '../../base/options.js';
-import { pause } from '../../platform/deadline.js';
-import { libraryClock } from '../../platform/library-clock.js';
+import { aFunction, kindOf, type OptionKinds } from '../../base/library/options.js';
+import { pause } from '../../platform/time/deadline.js';
+import { libraryClock } from '../platform/library-clock.js';
 import { clientAddress } from './client-address.js';
 import { addFields, type HeaderFields } from './header-fields.js';
 import { checkStrictly, limiterError } from './options.js';

@@ -1,7 +1,7 @@
 // Counts the processes that use a limiter, so that each knows its share during an outage. Every
 // call of lua/take-units.lua returns the count, so an idle process sends nothing and has no timer.
 
-import type { Clock } from '../../platform/clock.js';
+import type { Clock } from '../../platform/time/clock.js';
 
 const REGISTER_EVERY_MS = 5_000;
 

@@ -8,7 +8,7 @@ import {
   type OptionKinds,
   oneOf,
   wholeFrom,
-} from '../../base/options.js';
+} from '../../base/library/options.js';
 import { TIMES } from '../calls/times.js';
 import {
   ALGORITHMS,

@@ -9,9 +9,14 @@
 //   _rules                       its limits, for an operator's tools (stored-limiter.ts)
 
 import { reasonOf } from '../../base/errors.js';
-import type { KeyDeclaration } from '../../base/key-declarations.js';
-import { kindOf, type OptionKinds, requireNoOptions, wholeFrom } from '../../base/options.js';
-import { shareClass } from '../../base/package-copies.js';
+import {
+  kindOf,
+  type OptionKinds,
+  requireNoOptions,
+  wholeFrom,
+} from '../../base/library/options.js';
+import { shareClass } from '../../base/library/package-copies.js';
+import type { KeyDeclaration } from '../../base/protocol/key-declarations.js';
 import { callPathOf } from '../calls/call-path.js';
 import { clockOf, entropyOf, type JobStore } from '../jobs/store.js';
 import { Limiter } from './limiter.js';

@@ -3,7 +3,7 @@
 // Only an identical request gets a cached refusal: the same counters, rules and amount. With other
 // counters, another limit might impose a longer wait, or start a lockout.
 
-import type { Clock } from '../../platform/clock.js';
+import type { Clock } from '../../platform/time/clock.js';
 import type { ChargeRequest, CounterUsage, LimitDecision } from './charge-batcher.js';
 import { invalidateCounters, versionOf } from './counter-versions.js';
 import type { LimitCharge, LimitRule } from './rule.js';

@@ -1,7 +1,7 @@
 // Holds what the RateLimiter objects of one name share in a process. A program may name a limiter
 // after each tenant, so an entry is dropped once it has expired.
 
-import type { Clock } from '../../platform/clock.js';
+import type { Clock } from '../../platform/time/clock.js';
 
 const SWEEP_INTERVAL_MS = 30_000;
 

@@ -3,8 +3,8 @@
 
 import { hash } from 'node:crypto';
 import ipaddr from 'ipaddr.js';
-import { escapeGlob } from '../../base/glob.js';
-import { canonicalIp, clientNetwork } from '../../base/ip-address.js';
+import { canonicalIp, clientNetwork } from '../../base/addresses/ip-address.js';
+import { escapeGlob } from '../../base/text/glob.js';
 import { script } from '../jobs/lua.js';
 import type { JobStore } from '../jobs/store.js';
 import { IPV6_PREFIX } from './client-address.js';

@@ -5,7 +5,7 @@ import type {
   ClientsReport,
   SlowCommand,
   SlowlogReport,
-} from '../../base/inspection.js';
+} from '../../base/reports/inspection.js';
 import { Card, Empty } from '../components/card.js';
 import { Sections, type ViewSection } from '../components/controls.js';
 import { InternalSwitch, useInternal } from '../components/internal-switch.js';

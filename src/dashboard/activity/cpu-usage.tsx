@@ -1,7 +1,7 @@
 // The busiest users, scripts and keys. Sampling costs CPU time, so the view does not poll.
 
 import { useState } from 'preact/hooks';
-import type { CommandLoad, CpuReport } from '../../base/inspection.js';
+import type { CommandLoad, CpuReport } from '../../base/reports/inspection.js';
 import { Card, Empty } from '../components/card.js';
 import { Button } from '../components/controls.js';
 import { LoadedReport, REPORT_TIMEOUT_MS } from '../components/report.js';

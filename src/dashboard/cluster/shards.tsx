@@ -4,7 +4,7 @@ import type {
   RebalanceStatus,
   RunningTransfer,
   ShardSummary,
-} from '../../base/rebalance-status.js';
+} from '../../base/reports/rebalance-status.js';
 import { Command } from '../components/advice.js';
 import { Card, Empty, Loaded } from '../components/card.js';
 import { Table, type TableColumn } from '../components/table.js';

@@ -1,7 +1,7 @@
 // Shows the text of a finding. Each command in it has a button that copies it.
 
 import { useRef } from 'preact/hooks';
-import { splitAdvice } from '../../base/advice-commands.js';
+import { splitAdvice } from '../../base/reports/advice-commands.js';
 import { notify } from '../shell/notification.js';
 import { Icon } from './icon.js';
 

@@ -1,6 +1,6 @@
 // Shows and resets what a client, user or key has used of a mail limit or a RateLimiter.
 
-import type { LimitUsage } from '../../base/limit-usage.js';
+import type { LimitUsage } from '../../base/reports/limit-usage.js';
 import { api, hasStatus } from '../connection.js';
 import { count } from '../format.js';
 import { useUrl } from '../shell/navigation.js';

@@ -1,7 +1,7 @@
 // Cluster-wide reports, which may lack some nodes or shards.
 
 import type { ComponentChildren } from 'preact';
-import type { PartialReport } from '../../base/inspection.js';
+import type { PartialReport } from '../../base/reports/inspection.js';
 import type { Polled } from '../shell/polling.js';
 import { Loaded } from './card.js';
 

@@ -1,7 +1,7 @@
 // The details of the key that the URL names: its size, TTL and value, and the actions on it.
 
 import { useState } from 'preact/hooks';
-import type { ValuePage, ValueText } from '../../base/inspection.js';
+import type { ValuePage, ValueText } from '../../base/reports/inspection.js';
 import { Empty, Loaded } from '../components/card.js';
 import { Button } from '../components/controls.js';
 import { confirmAction, Drawer, optionalNumber } from '../components/dialog.js';

@@ -1,6 +1,6 @@
 // Memory by key prefix, one level at a time, and the largest keys.
 
-import type { KeyMemoryReport, PrefixUsage } from '../../base/inspection.js';
+import type { KeyMemoryReport, PrefixUsage } from '../../base/reports/inspection.js';
 import { Card } from '../components/card.js';
 import { Button } from '../components/controls.js';
 import { LoadedReport, REPORT_TIMEOUT_MS } from '../components/report.js';

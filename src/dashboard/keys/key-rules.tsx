@@ -1,7 +1,7 @@
 // The key rules, with the keys that each one decides.
 
-import type { KeyRulesReport, RuleUsage } from '../../base/inspection.js';
-import { ruleName, ruleProblem } from '../../base/rule-labels.js';
+import type { KeyRulesReport, RuleUsage } from '../../base/reports/inspection.js';
+import { ruleName, ruleProblem } from '../../base/reports/rule-labels.js';
 import { Card } from '../components/card.js';
 import { Button } from '../components/controls.js';
 import { confirmAction } from '../components/dialog.js';

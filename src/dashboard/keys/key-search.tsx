@@ -1,7 +1,7 @@
 // Searches keys by pattern, type and database.
 
-import type { KeySearchPage } from '../../base/inspection.js';
-import { isInternalKey } from '../../base/internal-names.js';
+import { isInternalKey } from '../../base/protocol/internal-names.js';
+import type { KeySearchPage } from '../../base/reports/inspection.js';
 import { Command } from '../components/advice.js';
 import { Card, Empty } from '../components/card.js';
 import {

@@ -1,7 +1,7 @@
 // A table of keys. Each key links to its details.
 
 import type { ComponentChildren } from 'preact';
-import type { KeySummary, KeyType } from '../../base/inspection.js';
+import type { KeySummary, KeyType } from '../../base/reports/inspection.js';
 import { Table, type TableColumn } from '../components/table.js';
 import { Badge } from '../components/values.js';
 import { bytes, count, duration } from '../format.js';

@@ -8,7 +8,7 @@ import {
   type MailNodeRequest,
   openText,
   sealText,
-} from '../../base/sealed-request.js';
+} from '../../base/protocol/sealed-request.js';
 import { Command } from '../components/advice.js';
 import { type Confirmation, confirmAction, type Field, showResult } from '../components/dialog.js';
 import { api } from '../connection.js';

@@ -1,9 +1,9 @@
 // Authenticates requests as ACL users: by token (header or cookie), Basic credentials or password
 // proof. If the default user has no password, anonymous requests run as that user.
 
-import { isLocalName } from '../../base/host-port.js';
-import type { Entropy } from '../../platform/entropy.js';
-import { HttpError, type HttpRequest } from '../../platform/http.js';
+import { isLocalName } from '../../base/addresses/host-port.js';
+import type { Entropy } from '../../platform/crypto/entropy.js';
+import { HttpError, type HttpRequest } from '../../platform/http/http.js';
 import type { User } from '../../store/machine/acl/users.js';
 import type { Login } from '../../store/server/client.js';
 import { utf8Bytes } from '../../store/server/inspect/byte-text.js';

@@ -1,7 +1,7 @@
 // Authorizes requests, and rechecks long polls and streams while they are open. A caller loses
 // access on logout, or when the user is deleted, disabled, restricted or given a new password.
 
-import { HttpError } from '../../platform/http.js';
+import { HttpError } from '../../platform/http/http.js';
 import type { Server } from '../../store/server/server.js';
 import type { ApiCaller, Authentication } from './authentication.js';
 import { mayRun, nameOf } from './roles.js';

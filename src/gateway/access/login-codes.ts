@@ -1,8 +1,8 @@
 // One-time login codes, valid only on the node that issued them. They let a program print a
 // dashboard URL that opens without a password.
 
-import type { Clock } from '../../platform/clock.js';
-import type { Entropy } from '../../platform/entropy.js';
+import type { Entropy } from '../../platform/crypto/entropy.js';
+import type { Clock } from '../../platform/time/clock.js';
 import type { User } from '../../store/machine/acl/users.js';
 import type { Access } from '../../store/server/settings/access.js';
 

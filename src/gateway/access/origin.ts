@@ -1,7 +1,7 @@
 // Cross-site request protection. Only pages served by cluster members may use the API, because a
 // browser also sends its cookies with requests from other sites' pages.
 
-import type { HttpRequest } from '../../platform/http.js';
+import type { HttpRequest } from '../../platform/http/http.js';
 import type { Server } from '../../store/server/server.js';
 
 export function isCrossSite(request: HttpRequest, server: Server): boolean {

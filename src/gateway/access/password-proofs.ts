@@ -2,15 +2,15 @@
 // (store/replica/boot/seed-node.ts). Proofs derive from this node's `requirepass`, not from the
 // replicated password hash, which anyone with a backup could read.
 
-import { constantTimeEqual, sha256 } from '../../platform/checksum.js';
-import type { Entropy } from '../../platform/entropy.js';
-import { HttpError, type HttpRequest } from '../../platform/http.js';
+import { constantTimeEqual, sha256 } from '../../platform/crypto/checksum.js';
+import type { Entropy } from '../../platform/crypto/entropy.js';
 import {
   type Challenge,
   PasswordKeys,
   proofOfAnswer,
   proofOfRequest,
-} from '../../platform/password-proof.js';
+} from '../../platform/crypto/password-proof.js';
+import { HttpError, type HttpRequest } from '../../platform/http/http.js';
 import type { Server } from '../../store/server/server.js';
 import { configuredHash } from '../../store/server/settings/access.js';
 

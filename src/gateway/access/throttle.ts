@@ -1,7 +1,7 @@
 // Rate-limits failed logins on this node, per client address and per user.
 
-import { splitHostPort } from '../../base/host-port.js';
-import type { Clock } from '../../platform/clock.js';
+import { splitHostPort } from '../../base/addresses/host-port.js';
+import type { Clock } from '../../platform/time/clock.js';
 
 interface Limit {
   readonly burst: number;

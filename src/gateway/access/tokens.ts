@@ -4,7 +4,7 @@
 //
 // A token is revoked on logout, and when its user is deleted, disabled or given a new password.
 
-import type { Entropy } from '../../platform/entropy.js';
+import type { Entropy } from '../../platform/crypto/entropy.js';
 import type { User } from '../../store/machine/acl/users.js';
 import { endLoginCommand } from '../../store/server/acl/user-writes.js';
 import type { Server } from '../../store/server/server.js';

@@ -1,7 +1,7 @@
 // Runs doctor's checks on a node. All callers share one cached poll of the members. The mail checks
 // read keys, so they run as the caller.
 
-import type { InfoName } from '../../base/info-names.js';
+import type { InfoName } from '../../base/protocol/info-names.js';
 import type { JobStore } from '../../client/jobs/store.js';
 import {
   type InfoFields,
@@ -13,7 +13,7 @@ import { diagnose, mailServiceFindings } from '../../diagnostics/diagnose.js';
 import { failureTolerance, isReplicating } from '../../diagnostics/failures.js';
 import type { Finding } from '../../diagnostics/findings.js';
 import { stateOf } from '../../diagnostics/member-views.js';
-import { within } from '../../platform/deadline.js';
+import { within } from '../../platform/time/deadline.js';
 import type { User } from '../../store/machine/acl/users.js';
 import type { RespServer } from '../../store/server/connection/resp-server.js';
 import { mayRun } from '../access/roles.js';

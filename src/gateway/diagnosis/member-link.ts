@@ -1,6 +1,6 @@
 // Sends read-only commands to one member of any shard, authenticated with the shard secret.
 
-import { within } from '../../platform/deadline.js';
+import { within } from '../../platform/time/deadline.js';
 import type { MemberLocation } from '../../store/machine/sharding/slot-map.js';
 import type { Shards } from '../../store/server/sharding/shards.js';
 import { RespPipeline } from '../resp-pipeline.js';

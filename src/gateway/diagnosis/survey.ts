@@ -1,7 +1,7 @@
 // Collects the input of doctor's checks from all shards.
 
 import { reasonOf } from '../../base/errors.js';
-import { parseSlots, SLOTS } from '../../base/key-slot.js';
+import { parseSlots, SLOTS } from '../../base/protocol/key-slot.js';
 import { formatEndpoint } from '../../config/endpoint.js';
 import {
   infoOf,

@@ -1,9 +1,9 @@
 // The gRPC service of health.proto. Like /readyz and /livez, it needs no credentials.
 
-import { pause } from '../../platform/deadline.js';
-import type { GrpcCall, GrpcService } from '../../platform/grpc.js';
-import { type HttpConnection, HttpError } from '../../platform/http.js';
+import { type HttpConnection, HttpError } from '../../platform/http/http.js';
+import { pause } from '../../platform/time/deadline.js';
 import type { Server } from '../../store/server/server.js';
+import type { GrpcCall, GrpcService } from '../platform/grpc.js';
 import { QUEUE_SERVICE } from './queue-service.js';
 
 type ServingStatus = 'SERVING' | 'NOT_SERVING' | 'SERVICE_UNKNOWN';

@@ -3,7 +3,7 @@
 // string. A job header records what is needed to restore the exact bytes.
 
 import { isUtf8 } from 'node:buffer';
-import { HttpError } from '../../platform/http.js';
+import { HttpError } from '../../platform/http/http.js';
 import { hasTooManyValues } from '../../service/json-limit.js';
 
 /** `base64`, or `json:BEFORE:AFTER` with the white space around a JSON value, in hex. */

@@ -2,11 +2,11 @@
 // authentication, permissions, validation and limits.
 
 import { assert } from '../../base/assert.js';
-import { SMALL_BODY_BYTES } from '../../platform/body-budget.js';
-import type { GrpcCall, GrpcService } from '../../platform/grpc.js';
-import type { HttpRequest, HttpResponse } from '../../platform/http.js';
+import { SMALL_BODY_BYTES } from '../../platform/http/body-budget.js';
+import type { HttpRequest, HttpResponse } from '../../platform/http/http.js';
 import { elementsOf, fieldOf } from '../../service/json-source.js';
 import { bodyMaxOf, type Input, validInput } from '../input.js';
+import type { GrpcCall, GrpcService } from '../platform/grpc.js';
 import type { Method, Route } from '../route.js';
 import { allRoutes } from '../routes/all-routes.js';
 import { toStored, toWire, type WireContent } from './payload.js';

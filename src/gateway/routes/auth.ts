@@ -1,7 +1,7 @@
 // Login and logout routes for ACL users.
 
 import { z } from 'zod';
-import type { HttpRequest } from '../../platform/http.js';
+import type { HttpRequest } from '../../platform/http/http.js';
 import { json } from '../../service/response.js';
 import { TOKEN_COOKIE } from '../access/authentication.js';
 import { CODE_TTL_MS } from '../access/login-codes.js';

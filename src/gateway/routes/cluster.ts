@@ -1,7 +1,7 @@
 // RivetQ-compatible cluster routes. Any node accepts changes.
 
 import { z } from 'zod';
-import { HttpError } from '../../platform/http.js';
+import { HttpError } from '../../platform/http/http.js';
 import { eventStream } from '../../service/response.js';
 import type { Server } from '../../store/server/server.js';
 import { mayRun } from '../access/roles.js';

@@ -2,12 +2,12 @@
 // public, since a page needs them for its login.
 
 import { z } from 'zod';
-import { sha256 } from '../../platform/checksum.js';
-import { HttpError } from '../../platform/http.js';
-import { type PageFile, readPageFiles } from '../../platform/page-files.js';
+import { sha256 } from '../../platform/crypto/checksum.js';
+import { HttpError } from '../../platform/http/http.js';
 import { Response } from '../../service/response.js';
 import type { Server } from '../../store/server/server.js';
 import type { DashboardMembers } from '../api-types.js';
+import { type PageFile, readPageFiles } from '../platform/page-files.js';
 import { type Call, type Route, route } from '../route.js';
 
 /** Matches gzip in Accept-Encoding, unless `q=0` refuses it. */

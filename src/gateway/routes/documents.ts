@@ -1,6 +1,6 @@
 // Health probes, metrics and the OpenAPI document.
 
-import { HttpError } from '../../platform/http.js';
+import { HttpError } from '../../platform/http/http.js';
 import { Response } from '../../service/response.js';
 import { withHttpAdvice } from '../http-errors.js';
 import { openApi } from '../openapi.js';

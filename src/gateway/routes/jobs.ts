@@ -11,7 +11,7 @@ import {
   type NewJob,
   NoResultError,
 } from '../../client/jobs/jobs.js';
-import { HttpError } from '../../platform/http.js';
+import { HttpError } from '../../platform/http/http.js';
 import { elementsOf, fieldOf } from '../../service/json-source.js';
 import type { Response } from '../../service/response.js';
 import { jobsResponse, jobText } from '../job-text.js';

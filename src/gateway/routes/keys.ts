@@ -1,9 +1,9 @@
 // The routes of the key browser. They cover all shards, and only keys that the caller may read.
 
 import { z } from 'zod';
-import { KEY_TYPES } from '../../base/inspection.js';
-import { keySlot } from '../../base/key-slot.js';
-import { HttpError } from '../../platform/http.js';
+import { keySlot } from '../../base/protocol/key-slot.js';
+import { KEY_TYPES } from '../../base/reports/inspection.js';
+import { HttpError } from '../../platform/http/http.js';
 import { DATABASE_COUNT } from '../../store/keyspace/keyspace.js';
 import { parseName } from '../../store/server/inspect/byte-text.js';
 import {

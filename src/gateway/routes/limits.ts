@@ -2,7 +2,7 @@
 
 import { z } from 'zod';
 import { LimitUsages, resetActionText, UsageQueryError } from '../../mail/limits/usage.js';
-import { HttpError } from '../../platform/http.js';
+import { HttpError } from '../../platform/http/http.js';
 import { type Call, type Route, route } from '../route.js';
 import { namespace } from './mail.js';
 

@@ -2,8 +2,8 @@
 // changes of logins and domains to a mail node.
 
 import { z } from 'zod';
-import { actionText } from '../../base/audit-text.js';
-import { SEALED_TEXT } from '../../base/sealed-request.js';
+import { SEALED_TEXT } from '../../base/protocol/sealed-request.js';
+import { actionText } from '../../base/reports/audit-text.js';
 import { lookAtCluster } from '../../client/coordination/cluster.js';
 import { nullIfDenied } from '../../client/jobs/store.js';
 import { NO_LOGIN } from '../../mail/address/login-scope.js';
@@ -15,7 +15,7 @@ import { loginField } from '../../mail/history/history-api.js';
 import { parseQueryTime } from '../../mail/history/query.js';
 import { ListSummaries } from '../../mail/lists/summaries.js';
 import { SuppressionStore } from '../../mail/lists/suppression-store.js';
-import { HttpError } from '../../platform/http.js';
+import { HttpError } from '../../platform/http/http.js';
 import { nameOf } from '../access/roles.js';
 import { type Call, type Route, route } from '../route.js';
 import { namespace, refusedLogin } from './mail.js';

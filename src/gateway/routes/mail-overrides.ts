@@ -1,7 +1,7 @@
 // Routes that override a mail limit for one user, domain or network.
 
 import { z } from 'zod';
-import { actionText } from '../../base/audit-text.js';
+import { actionText } from '../../base/reports/audit-text.js';
 import {
   configuredLimits,
   overridesOfLogin,

@@ -20,7 +20,7 @@ import {
   type MailChange,
 } from '../../mail/queue/queue-control.js';
 import { QueueScan } from '../../mail/queue/queue-scan.js';
-import { HttpError } from '../../platform/http.js';
+import { HttpError } from '../../platform/http/http.js';
 import type { IdPage } from '../api-types.js';
 import { cursorSchema, IDS_BODY_MAX, IDS_PER_REQUEST_MAX, idListSchema } from '../counted-ids.js';
 import { type Route, route } from '../route.js';

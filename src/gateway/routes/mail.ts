@@ -13,7 +13,7 @@ import { RECENT_MINUTES } from '../../client/jobs/lua.js';
 import { loginField } from '../../mail/history/history-api.js';
 import { readLoginStats } from '../../mail/queue/login-counts.js';
 import { limitField } from '../../mail/queue/queue-api.js';
-import { HttpError } from '../../platform/http.js';
+import { HttpError } from '../../platform/http/http.js';
 import type { MailNode, Refusals } from '../api-types.js';
 import { type Call, type Route, route } from '../route.js';
 

@@ -1,12 +1,12 @@
 // Queue administration routes: statistics, listings, rate limits and bulk job operations.
 
 import { z } from 'zod';
-import { actionText } from '../../base/audit-text.js';
+import { actionText } from '../../base/reports/audit-text.js';
 import type { JobQueue, QueueStats } from '../../client/jobs/jobs.js';
 import { moveJobs } from '../../client/jobs/move.js';
 import { ONLY_IN } from '../../client/jobs/queue-admin.js';
 import type { JobState } from '../../client/jobs/queue-view.js';
-import { HttpError } from '../../platform/http.js';
+import { HttpError } from '../../platform/http/http.js';
 import { jsonText } from '../../service/response.js';
 import type { ApiJobBrief, IdPage, Queue, QueueList, Worker } from '../api-types.js';
 import { cursorSchema, IDS_BODY_MAX, IDS_PER_REQUEST_MAX, idListSchema } from '../counted-ids.js';

@@ -2,10 +2,10 @@
 // permissions and audit log entries as the command.
 
 import { z } from 'zod';
-import type { RebalanceStatus } from '../../base/rebalance-status.js';
+import type { RebalanceStatus } from '../../base/reports/rebalance-status.js';
 import { queueName } from '../../client/jobs/queue-names.js';
-import { within } from '../../platform/deadline.js';
-import { HttpError } from '../../platform/http.js';
+import { HttpError } from '../../platform/http/http.js';
+import { within } from '../../platform/time/deadline.js';
 import { json } from '../../service/response.js';
 import { ReplyError } from '../resp-pipeline.js';
 import { type Call, type Route, route } from '../route.js';

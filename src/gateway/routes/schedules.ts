@@ -3,8 +3,8 @@
 import { z } from 'zod';
 import { nextRunAt, serverSidePlan } from '../../client/jobs/schedule.js';
 import type { ListedSlot } from '../../client/jobs/slots.js';
-import { pause } from '../../platform/deadline.js';
-import { HttpError } from '../../platform/http.js';
+import { HttpError } from '../../platform/http/http.js';
+import { pause } from '../../platform/time/deadline.js';
 import { fieldOf } from '../../service/json-source.js';
 import { jsonText } from '../../service/response.js';
 import type { Schedule } from '../api-types.js';

@@ -1,7 +1,7 @@
 // User management routes. These are ordinary ACL users; ACL SETUSER offers finer permissions.
 
 import { z } from 'zod';
-import { HttpError } from '../../platform/http.js';
+import { HttpError } from '../../platform/http/http.js';
 import { json } from '../../service/response.js';
 import { nameOf, ROLE_ACL_RULES, ROLES, roleOf } from '../access/roles.js';
 import { type Route, route } from '../route.js';

@@ -2,10 +2,10 @@
 // of the first user. Password hashes are slow on purpose, so results are cached by a keyed hash.
 
 import { createHmac } from 'node:crypto';
-import type { Clock } from '../../platform/clock.js';
-import { pause } from '../../platform/deadline.js';
-import type { Hashing } from '../../platform/hashing.js';
+import type { Clock } from '../../platform/time/clock.js';
+import { pause } from '../../platform/time/deadline.js';
 import { RecentNames } from '../limits/recent-names.js';
+import type { Hashing } from '../platform/hashing.js';
 import { HashQueue } from './hash-queue.js';
 import { isRefusedUnhashed, type PasswordHash, verifyPassword } from './password-hash.js';
 

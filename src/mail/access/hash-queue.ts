@@ -2,7 +2,7 @@
 // client and site have the fewest recent guesses, and a full queue refuses the login with the most.
 // Password guessers therefore wait for each other, and not in front of users.
 
-import type { Clock } from '../../platform/clock.js';
+import type { Clock } from '../../platform/time/clock.js';
 import { clientGroupsOf } from '../address/client-groups.js';
 
 /** Kept low, because hashing shares the thread pool with DNS lookups and file reads. */

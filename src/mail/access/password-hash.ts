@@ -2,9 +2,9 @@
 // verifies the hashes of Dovecot, OpenLDAP and htpasswd, with or without a `{SCHEME}` prefix.
 
 import { createHash, timingSafeEqual } from 'node:crypto';
-import type { CryptScheme } from '../../platform/crypt-thread.js';
-import { systemEntropy } from '../../platform/entropy.js';
-import { type Hashing, systemHashing } from '../../platform/hashing.js';
+import { systemEntropy } from '../../platform/crypto/entropy.js';
+import type { CryptScheme } from '../platform/crypt-thread.js';
+import { type Hashing, systemHashing } from '../platform/hashing.js';
 
 interface ScryptCost {
   /** The binary logarithm of the cost N. */

@@ -1,7 +1,7 @@
 // Decides who may send mail to where. Everybody may send to the relay domains and to the postmaster
 // of this node. Only clients in mynetworks and users who have logged in may send to other domains.
 
-import { canonicalIp } from '../../base/ip-address.js';
+import { canonicalIp } from '../../base/addresses/ip-address.js';
 import { Balancers } from '../address/balancers.js';
 import { domainOf } from '../address/domains.js';
 import { isInNetworks, type Network } from '../address/networks.js';

@@ -1,6 +1,6 @@
 // Parses recipient aliases from settings, and from Postfix's `aliases` and `virtual` files.
 
-import { REPLACEMENT_CHARACTER } from '../../base/text-encoding.js';
+import { REPLACEMENT_CHARACTER } from '../../base/text/text-encoding.js';
 import { type Kind, kind } from '../../config/kinds.js';
 import { InvalidValue, quoted } from '../../config/problem.js';
 import { tableEntries } from '../list-file.js';

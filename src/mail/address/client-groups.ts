@@ -2,7 +2,7 @@
 // neighbouring addresses, so a site competes with other sites, and its clients with each other.
 
 import { isIP } from 'node:net';
-import { canonicalIp, clientNetwork, networkName } from '../../base/ip-address.js';
+import { canonicalIp, clientNetwork, networkName } from '../../base/addresses/ip-address.js';
 
 export interface ClientGroups {
   /** An address, or the /64 of a public IPv6 address, as in the rate limits. */

@@ -3,7 +3,7 @@
 
 import { isIP } from 'node:net';
 import ipaddr, { type IPv4, type IPv6 } from 'ipaddr.js';
-import { canonicalIp, networkName } from '../../base/ip-address.js';
+import { canonicalIp, networkName } from '../../base/addresses/ip-address.js';
 import { InvalidValue, quoted } from '../../config/problem.js';
 
 export interface Network {

@@ -2,7 +2,6 @@
 
 import { isIP } from 'node:net';
 import { reasonOf } from '../../base/errors.js';
-import type { DnsResolver } from '../../platform/dns.js';
 import { parseDomainEntry } from '../address/domains.js';
 import { registeredDomain } from '../address/registered-domain.js';
 import type { DnsCheck, SendingDomain } from '../list-types.js';
@@ -26,6 +25,7 @@ import type { SealedStore } from '../lists/sealed-store.js';
 import { publicAddresses, sendingNodes } from '../lists/sending-nodes.js';
 import type { SharedLists } from '../lists/shared-lists.js';
 import { ListSummaries } from '../lists/summaries.js';
+import type { DnsResolver } from '../platform/dns.js';
 import { EXPECTED_DKIM_KEY, parseSigningKey } from '../settings/key-files.js';
 import {
   type ListAccess,

@@ -2,7 +2,7 @@
 
 import type { ClusterNode } from '../../client/coordination/view.js';
 import { InvalidValue } from '../../config/problem.js';
-import { pause } from '../../platform/deadline.js';
+import { pause } from '../../platform/time/deadline.js';
 import { foldCase } from '../access/auth.js';
 import { hasFileLogin } from '../access/file-logins.js';
 import { senderKind } from '../access/sender-rules.js';

@@ -1,7 +1,7 @@
 // Deletes what the store holds about a login besides its record. Safe to repeat after a failure.
 
 import { InvalidValue } from '../../config/problem.js';
-import { pause } from '../../platform/deadline.js';
+import { pause } from '../../platform/time/deadline.js';
 import type { LoginScope } from '../address/login-scope.js';
 import { purgeLoginEvents } from '../history/purge.js';
 import { OverrideStore } from '../limits/override-store.js';

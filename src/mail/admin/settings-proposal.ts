@@ -3,7 +3,7 @@
 
 import { lookAtCluster } from '../../client/coordination/cluster.js';
 import { entropyOf } from '../../client/jobs/store.js';
-import { pause } from '../../platform/deadline.js';
+import { pause } from '../../platform/time/deadline.js';
 import { secretIdsOf } from '../lists/followers.js';
 import { type SettingTexts, settingsFactsOf } from '../lists/settings-record.js';
 import { newerValues } from '../settings/newer-values.js';

@@ -3,7 +3,7 @@
 
 import querystring from 'node:querystring';
 import type { SMTPServerEnvelope } from 'smtp-server';
-import { concurrencyLimit } from '../../base/concurrency-limit.js';
+import { concurrencyLimit } from '../../base/async/concurrency-limit.js';
 import type { ClientLink } from '../receive/client-link.js';
 import { InboundSession } from '../receive/inbound-session.js';
 import type { Reception, ReceptionOptions } from '../receive/reception.js';

@@ -3,7 +3,7 @@
 
 import MimeNode from 'nodemailer/lib/mime-node';
 import { z } from 'zod';
-import { fieldProblems, PLAIN_MESSAGES } from '../../base/field-problems.js';
+import { fieldProblems, PLAIN_MESSAGES } from '../../base/text/field-problems.js';
 import { parseAddress } from '../address/mailbox.js';
 import { SendingError } from './errors.js';
 

@@ -1,6 +1,6 @@
 // The errors of the sending API, in Resend's form, and the error that stands for each SMTP refusal.
 
-import { HttpError } from '../../platform/http.js';
+import { HttpError } from '../../platform/http/http.js';
 import { KeyConflictError, KeyLimitError } from '../queue/idempotency-keys.js';
 import { enhancedCode, LimitReply, type SmtpReply } from '../smtp-reply.js';
 

@@ -3,17 +3,17 @@
 
 import { isIP, type Socket } from 'node:net';
 import { createSecureContext, type SecureContext, TLSSocket } from 'node:tls';
+import { splitHostPort } from '../../base/addresses/host-port.js';
+import { canonicalIp } from '../../base/addresses/ip-address.js';
 import { reasonOf } from '../../base/errors.js';
-import { splitHostPort } from '../../base/host-port.js';
-import { canonicalIp } from '../../base/ip-address.js';
 import {
   type HttpListener,
   type HttpRequest,
   type HttpResponse,
   listenHttp,
-} from '../../platform/http.js';
-import { listenOrExplain, withIpv4Fallback } from '../../platform/listen.js';
-import { remoteAddressOf } from '../../platform/net.js';
+} from '../../platform/http/http.js';
+import { listenOrExplain, withIpv4Fallback } from '../../platform/network/listen.js';
+import { remoteAddressOf } from '../../platform/network/net.js';
 import { Balancers, UNKNOWN_CLIENT } from '../address/balancers.js';
 import { receiveProxyHeader } from '../receive/adapter/balanced-sockets.js';
 import type { Reception, ReceptionOptions } from '../receive/reception.js';

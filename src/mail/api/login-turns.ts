@@ -2,7 +2,7 @@
 // each concurrent request, and each counts toward the default connection limit until it has logged
 // in. Without turns, a burst of requests with a valid key would reach that limit.
 
-import { type ConcurrencyLimit, concurrencyLimit } from '../../base/concurrency-limit.js';
+import { type ConcurrencyLimit, concurrencyLimit } from '../../base/async/concurrency-limit.js';
 import { clientGroupsOf } from '../address/client-groups.js';
 
 /** Leaves room in the default limit for the same client's logins at other nodes. */

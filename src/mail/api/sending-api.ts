@@ -7,15 +7,15 @@
 // The key is checked before the body is read.
 
 import { hash } from 'node:crypto';
+import { isLoopback } from '../../base/addresses/host-port.js';
 import { AssertionError } from '../../base/assert.js';
 import { reasonOf } from '../../base/errors.js';
-import { isLoopback } from '../../base/host-port.js';
 import {
   type HttpConnection,
   HttpError,
   type HttpRequest,
   type HttpResponse,
-} from '../../platform/http.js';
+} from '../../platform/http/http.js';
 import { json } from '../../service/response.js';
 import { loginScopeOf } from '../address/login-scope.js';
 import type { MailHistory } from '../history/reader.js';

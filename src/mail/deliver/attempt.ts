@@ -4,7 +4,7 @@
 import { reasonOf } from '../../base/errors.js';
 import { StoreUnavailableError } from '../../client/connection/store.js';
 import type { Job } from '../../client/jobs/job.js';
-import type { Clock } from '../../platform/clock.js';
+import type { Clock } from '../../platform/time/clock.js';
 import type { DkimKeys } from '../message/dkim.js';
 import { headerOf } from '../message/message-head.js';
 import type { ReportTokens } from '../message/report-token.js';

@@ -8,7 +8,7 @@ import { assert } from '../../base/assert.js';
 import { StoreUnavailableError } from '../../client/connection/store.js';
 import type { Job } from '../../client/jobs/job.js';
 import type { Logger } from '../../observe/logger.js';
-import { pause } from '../../platform/deadline.js';
+import { pause } from '../../platform/time/deadline.js';
 import type { MailEventData } from '../history/history-types.js';
 import type { HistoryRecorder } from '../history/recorder.js';
 import { destinationOfGroup } from '../queue/destination-names.js';

@@ -2,7 +2,7 @@
 // recipients that are still deferred to the route's fallback smarthost.
 
 import type { Job } from '../../client/jobs/job.js';
-import type { Clock } from '../../platform/clock.js';
+import type { Clock } from '../../platform/time/clock.js';
 import type { FigureRecorder } from '../queue/figure-recorder.js';
 import { withoutSource } from '../queue/source-groups.js';
 import { isBlockedSession } from '../reply-causes.js';

@@ -4,8 +4,8 @@ import { reasonOf } from '../../base/errors.js';
 import { StoreUnavailableError } from '../../client/connection/store.js';
 import type { Job } from '../../client/jobs/job.js';
 import type { Logger } from '../../observe/logger.js';
-import type { Clock } from '../../platform/clock.js';
-import type { Entropy } from '../../platform/entropy.js';
+import type { Entropy } from '../../platform/crypto/entropy.js';
+import type { Clock } from '../../platform/time/clock.js';
 import { wantsNotice } from '../message/dsn.js';
 import type { KeptBatch } from '../queue/kept-mail.js';
 import {

@@ -1,8 +1,8 @@
 // Decides which notification the sender gets after an attempt, and signs it. bounce.ts composes it.
 
 import { InvalidValue } from '../../config/problem.js';
-import type { Clock } from '../../platform/clock.js';
-import type { Entropy } from '../../platform/entropy.js';
+import type { Entropy } from '../../platform/crypto/entropy.js';
+import type { Clock } from '../../platform/time/clock.js';
 import type { RecipientAliases } from '../address/aliases.js';
 import { domainOf } from '../address/domains.js';
 import { loginScopeOf } from '../address/login-scope.js';

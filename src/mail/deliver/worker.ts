@@ -9,11 +9,11 @@ import type { CallPolicy, StoreCalls } from '../../client/connection/call-policy
 import type { Job } from '../../client/jobs/job.js';
 import { LEASE_EXPIRED } from '../../client/jobs/lua.js';
 import { JobWorker, LEFT } from '../../client/jobs/worker.js';
-import type { Timer } from '../../platform/clock.js';
-import { settledWithin } from '../../platform/deadline.js';
-import type { Hashing } from '../../platform/hashing.js';
+import type { Timer } from '../../platform/time/clock.js';
+import { settledWithin } from '../../platform/time/deadline.js';
 import type { MailEventData } from '../history/history-types.js';
-import type { MailPlatform } from '../platform.js';
+import type { Hashing } from '../platform/hashing.js';
+import type { MailPlatform } from '../platform/mail-platform.js';
 import { CensusTaker } from '../queue/census.js';
 import { type DeliveringNode, deliveringNodes } from '../queue/destination-status.js';
 import { SAVE_FIGURES_EVERY_MS } from '../queue/figure-recorder.js';

@@ -1,7 +1,7 @@
 // A DNSBL in the syntax of Postfix's postscreen_dnsbl_sites: `zone`, `zone*weight`, or
 // `zone=127.0.0.[2..11;20]*weight` to match only certain return codes.
 
-import { canonicalIp } from '../../base/ip-address.js';
+import { canonicalIp } from '../../base/addresses/ip-address.js';
 import { type Kind, kind } from '../../config/kinds.js';
 import { InvalidValue, quoted } from '../../config/problem.js';
 import { parseDomainEntry } from '../address/domains.js';

@@ -2,14 +2,14 @@
 // answer, or if it lists every address, as abandoned lists do. Account keys in zone names appear
 // neither in replies nor in the log.
 
+import { canonicalIp } from '../../base/addresses/ip-address.js';
 import { reasonOf } from '../../base/errors.js';
-import { canonicalIp } from '../../base/ip-address.js';
-import { LogLimiter } from '../../base/log-limiter.js';
 import type { LogFields, Logger } from '../../observe/logger.js';
-import { AnswerCache } from '../../platform/answer-cache.js';
-import type { Clock } from '../../platform/clock.js';
-import { type DnsResolver, systemDns } from '../../platform/dns.js';
+import type { Clock } from '../../platform/time/clock.js';
+import { AnswerCache } from '../platform/answer-cache.js';
+import { type DnsResolver, systemDns } from '../platform/dns.js';
 import { SmtpReply } from '../smtp-reply.js';
+import { LogLimiter } from '../telemetry/log-limiter.js';
 import { counts, type DnsZone, dnsblQueryName, isErrorAnswer, withoutKey } from './dns-zone.js';
 
 interface DnsblSettings {

@@ -3,7 +3,7 @@
 
 import { reasonOf } from '../../base/errors.js';
 import type { Logger } from '../../observe/logger.js';
-import { httpRequest } from '../../platform/http-client.js';
+import { httpRequest } from '../../platform/http/http-client.js';
 import type { MessageFacts } from '../queue/queue.js';
 import { SmtpReply } from '../smtp-reply.js';
 import { type Verdict, verdictOf } from './verdict.js';

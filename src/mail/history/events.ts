@@ -1,7 +1,7 @@
 // Encodes and decodes history events. Remote text is escaped and cut before it is stored, so that
 // every consumer of the stream gets safe, bounded text.
 
-import { escapeControls } from '../../base/visible-text.js';
+import { escapeControls } from '../../base/text/visible-text.js';
 import type {
   DeliveryEventType,
   MailEvent,

@@ -2,8 +2,8 @@
 
 import { z } from 'zod';
 import { InvalidValue } from '../../config/problem.js';
-import { systemClock } from '../../platform/clock.js';
-import { HttpError } from '../../platform/http.js';
+import { HttpError } from '../../platform/http/http.js';
+import { systemClock } from '../../platform/time/clock.js';
 import { NO_LOGIN, parseLoginScope } from '../address/login-scope.js';
 import { COUNTED_HOURS_MAX } from './counts.js';
 import type { HistoryPage, MessageHistory } from './history-types.js';

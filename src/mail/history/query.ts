@@ -2,7 +2,7 @@
 // so the index and the events are matched by the same rules.
 
 import { parseDuration } from '../../config/duration.js';
-import { parseIsoTime } from '../../platform/iso-time.js';
+import { parseIsoTime } from '../../platform/time/iso-time.js';
 import { FINAL_TYPES, safeText, withoutBrackets } from './events.js';
 import type { MailEvent, MailEventData, MailEventType, RecipientOutcome } from './history-types.js';
 import {

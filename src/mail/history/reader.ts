@@ -2,8 +2,8 @@
 // needs no write permission and never stalls the store.
 
 import { storeTime } from '../../client/jobs/store.js';
-import type { Clock } from '../../platform/clock.js';
-import { pause } from '../../platform/deadline.js';
+import type { Clock } from '../../platform/time/clock.js';
+import { pause } from '../../platform/time/deadline.js';
 import { readCounts } from './counts.js';
 import { decodeEvents } from './events.js';
 import type {

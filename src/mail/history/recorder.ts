@@ -3,13 +3,13 @@
 // reaches the mail.
 
 import { createHash } from 'node:crypto';
-import { isOutOfMemory, isStoreFull } from '../../base/error-replies.js';
 import { reasonOf } from '../../base/errors.js';
+import { isOutOfMemory, isStoreFull } from '../../base/protocol/error-replies.js';
 import { StoreUnavailableError } from '../../client/connection/store.js';
 import { script } from '../../client/jobs/lua.js';
 import { entropyOf, type JobStore, traitsOf } from '../../client/jobs/store.js';
 import type { Logger } from '../../observe/logger.js';
-import type { Clock, Timer } from '../../platform/clock.js';
+import type { Clock, Timer } from '../../platform/time/clock.js';
 import { QueueLayout } from '../queue-layout.js';
 import { encodeEvent, safeText } from './events.js';
 import type { MailEvent, MailEventData } from './history-types.js';

@@ -3,8 +3,8 @@
 
 import { setMaxListeners } from 'node:events';
 import type { Logger } from '../../observe/logger.js';
-import type { Clock } from '../../platform/clock.js';
-import type { httpRequest } from '../../platform/http-client.js';
+import type { httpRequest } from '../../platform/http/http-client.js';
+import type { Clock } from '../../platform/time/clock.js';
 import type { MailEvent } from './history-types.js';
 import {
   postEvent,

@@ -2,8 +2,8 @@
 
 import { createHmac } from 'node:crypto';
 import { reasonOf } from '../../base/errors.js';
-import type { Clock } from '../../platform/clock.js';
-import { httpRequest } from '../../platform/http-client.js';
+import { httpRequest } from '../../platform/http/http-client.js';
+import type { Clock } from '../../platform/time/clock.js';
 import { type LoginScope, loginScopeOf } from '../address/login-scope.js';
 import type { MailEvent, MailEventType } from './history-types.js';
 

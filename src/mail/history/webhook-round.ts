@@ -1,8 +1,8 @@
 // One round of requests to a webhook, under its lease. It updates the progress in place. Each step
 // ends after a few seconds, or as soon as the endpoint is unavailable.
 
-import { nextBackoffMs } from '../../base/backoff.js';
-import type { Clock } from '../../platform/clock.js';
+import { nextBackoffMs } from '../../base/async/backoff.js';
+import type { Clock } from '../../platform/time/clock.js';
 import { decodeEvents } from './events.js';
 import type { MailEvent } from './history-types.js';
 import { BEFORE_ALL, compareIds, type HistoryEntry } from './streams.js';

@@ -3,12 +3,12 @@
 // schedule, so it does not hold up the others. A node that finds the endpoint unavailable backs
 // off, which leaves the webhook to nodes that can reach it.
 
-import { nextBackoffMs } from '../../base/backoff.js';
+import { nextBackoffMs } from '../../base/async/backoff.js';
 import { reasonOf } from '../../base/errors.js';
-import { formatDuration, pluralize } from '../../base/quantities.js';
+import { formatDuration, pluralize } from '../../base/text/quantities.js';
 import { StoreUnavailableError } from '../../client/connection/store.js';
-import type { Timer } from '../../platform/clock.js';
-import { settledWithin } from '../../platform/deadline.js';
+import type { Timer } from '../../platform/time/clock.js';
+import { settledWithin } from '../../platform/time/deadline.js';
 import { type HistoryCommands, timeOf } from './streams.js';
 import { unsentFailuresMax } from './unsent-failures.js';
 import { WebhookEndpoint, type WebhookEndpointOptions } from './webhook-endpoint.js';

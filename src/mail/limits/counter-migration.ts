@@ -4,7 +4,7 @@
 import { reasonOf } from '../../base/errors.js';
 import type { CallPolicy } from '../../client/connection/call-policy.js';
 import type { Logger } from '../../observe/logger.js';
-import type { Clock } from '../../platform/clock.js';
+import type { Clock } from '../../platform/time/clock.js';
 
 export interface CounterRename {
   readonly before: string;

@@ -2,10 +2,10 @@
 // files. Unlike smtp.allow, an exemption lifts no rate limit and never trusts the sender address.
 
 import { reasonOf } from '../../base/errors.js';
-import { asciiText } from '../../base/text-encoding.js';
+import { asciiText } from '../../base/text/text-encoding.js';
 import type { Kind } from '../../config/kinds.js';
 import { ConfigError, InvalidValue } from '../../config/problem.js';
-import { readSmallFile } from '../../platform/small-file.js';
+import { readSmallFile } from '../../platform/files/small-file.js';
 import { AccessList, type AccessListEntry } from '../address/access-list.js';
 import { domainOf } from '../address/domains.js';
 import { tagPrefixes } from '../address/tags.js';

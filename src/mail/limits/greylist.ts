@@ -6,7 +6,7 @@
 //   <ns>grey:{domain}:<hash>:passed   the pool has retried; only this sender and recipient pass
 
 import { createHash } from 'node:crypto';
-import { canonicalIp, clientNetwork } from '../../base/ip-address.js';
+import { canonicalIp, clientNetwork } from '../../base/addresses/ip-address.js';
 import type { StoreCalls } from '../../client/connection/call-policy.js';
 import { script } from '../../client/jobs/lua.js';
 import { registeredDomain } from '../address/registered-domain.js';

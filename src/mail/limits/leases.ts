@@ -1,13 +1,13 @@
 // Renews the entries that open connections hold in concurrency limits, so that only a crashed
 // node's entries expire. A renewal also restores entries that expired during a store outage.
 
+import { singleFlight } from '../../base/async/single-flight.js';
 import { reasonOf } from '../../base/errors.js';
-import { singleFlight } from '../../base/single-flight.js';
 import { script } from '../../client/jobs/lua.js';
 import type { LimitSteps } from '../../client/limits/limit-steps.js';
 import type { LimitUnit } from '../../client/limits/rule.js';
 import type { Logger } from '../../observe/logger.js';
-import type { Clock, Timer } from '../../platform/clock.js';
+import type { Clock, Timer } from '../../platform/time/clock.js';
 import * as lua from '../lua/texts.js';
 import { LEASE_MS } from './limit.js';
 

@@ -1,7 +1,7 @@
 // Parses a row of the `limits` setting: what is counted, per whom, and the maximum. A row is
 // `key=value key=value`, or a map in YAML.
 
-import { didYouMean } from '../../base/suggest.js';
+import { didYouMean } from '../../base/text/suggest.js';
 import {
   ALGORITHMS,
   type Algorithm,

@@ -2,18 +2,18 @@
 // connection or a recipient, is charged atomically to all matching limits, or to none if one
 // rejects it. While the store is down, each limit follows its `on_store_error` policy.
 
-import { hasErrorCode } from '../../base/error-replies.js';
 import { reasonOf } from '../../base/errors.js';
-import { LogLimiter } from '../../base/log-limiter.js';
+import { hasErrorCode } from '../../base/protocol/error-replies.js';
 import type { CallPolicy } from '../../client/connection/call-policy.js';
 import type { LimitDecision } from '../../client/limits/charge-batcher.js';
 import { changingCounters } from '../../client/limits/counter-versions.js';
 import { type Admitted, type ChargeOf, chargesIn, Limiter } from '../../client/limits/limiter.js';
 import type { LimitUnit } from '../../client/limits/rule.js';
 import type { Logger } from '../../observe/logger.js';
-import type { Clock } from '../../platform/clock.js';
+import type { Clock } from '../../platform/time/clock.js';
 import { limitStepPrefix } from '../keys.js';
 import type { SmtpReply } from '../smtp-reply.js';
+import { LogLimiter } from '../telemetry/log-limiter.js';
 import { CounterMigration } from './counter-migration.js';
 import { isDefaultConnectionLimit } from './default-limit.js';
 import { Leases } from './leases.js';

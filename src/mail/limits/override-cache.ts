@@ -1,9 +1,9 @@
 // A node's cache of limit overrides. It stays in use while the store is unavailable.
 
+import { singleFlight } from '../../base/async/single-flight.js';
 import { reasonOf } from '../../base/errors.js';
-import { singleFlight } from '../../base/single-flight.js';
 import type { Logger } from '../../observe/logger.js';
-import type { Clock, Timer } from '../../platform/clock.js';
+import type { Clock, Timer } from '../../platform/time/clock.js';
 import type { Override } from '../list-types.js';
 import type { Limit } from './limit.js';
 import { changedOverrides, type OverrideName, type OverrideStore } from './override-store.js';

@@ -2,7 +2,7 @@
 // override wins. Each client, user or domain still has its own counter.
 
 import { isIP } from 'node:net';
-import { networkName } from '../../base/ip-address.js';
+import { networkName } from '../../base/addresses/ip-address.js';
 import { InvalidValue, quoted } from '../../config/problem.js';
 import { domainOf, parseDomainEntry } from '../address/domains.js';
 import { parseNetwork } from '../address/networks.js';

@@ -1,7 +1,7 @@
 // Counts this node's recent rejections per limit, for its heartbeat and the dashboard.
 
 import { RECENT_MINUTES } from '../../client/jobs/lua.js';
-import type { Clock } from '../../platform/clock.js';
+import type { Clock } from '../../platform/time/clock.js';
 
 export class RecentRefusals {
   readonly #clock: Clock;

@@ -1,7 +1,7 @@
 // Finds the counters of a mail limit for a client, user or domain that an operator has typed. The
 // rules come from the heartbeats of the mail nodes and policy servers.
 
-import { clientNetwork } from '../../base/ip-address.js';
+import { clientNetwork } from '../../base/addresses/ip-address.js';
 import { lookAtCluster } from '../../client/coordination/cluster.js';
 import { policyPrefix } from '../../client/coordination/refusals.js';
 import type { ClusterNode } from '../../client/coordination/view.js';

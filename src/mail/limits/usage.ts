@@ -1,8 +1,8 @@
 // Shows and resets what one client, user or key has used of a mail limit or a RateLimiter, for
 // helios-cli and the HTTP API. Showing uses only read commands, so a read-only user may do it.
 
-import { actionText } from '../../base/audit-text.js';
-import type { LimitUsage } from '../../base/limit-usage.js';
+import { actionText } from '../../base/reports/audit-text.js';
+import type { LimitUsage } from '../../base/reports/limit-usage.js';
 import { type JobStore, nullIfDenied, storeTime } from '../../client/jobs/store.js';
 import {
   limiterPrefix,

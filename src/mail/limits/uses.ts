@@ -1,7 +1,7 @@
 // Finds the limits that apply to an event, and their counter keys: `<prefix><name>:<subject>`, such
 // as `elemta:ratelimit:ip:192.0.2.1`.
 
-import { clientNetwork } from '../../base/ip-address.js';
+import { clientNetwork } from '../../base/addresses/ip-address.js';
 import { COUNTER_SUFFIXES } from '../../client/limits/rule.js';
 import { limitForClient } from './default-limit.js';
 import type { Counted, Limit } from './limit.js';

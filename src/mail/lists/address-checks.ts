@@ -1,9 +1,9 @@
 // Checks SPF and reverse DNS for an address from which a node delivers directly.
 
 import { isIPv6 } from 'node:net';
-import { canonicalIp } from '../../base/ip-address.js';
-import type { DnsResolver } from '../../platform/dns.js';
+import { canonicalIp } from '../../base/addresses/ip-address.js';
 import { reversedName } from '../address/networks.js';
+import type { DnsResolver } from '../platform/dns.js';
 import {
   isNoRecord,
   orNoRecords,

@@ -3,8 +3,8 @@
 import { createPublicKey } from 'node:crypto';
 import { isIPv6 } from 'node:net';
 import { reasonOf } from '../../base/errors.js';
-import { type Dns, type DnsResolver, systemDns } from '../../platform/dns.js';
 import type { DnsCheck, PublicDkimKey } from '../list-types.js';
+import { type Dns, type DnsResolver, systemDns } from '../platform/dns.js';
 
 export type RecordVerdict = Pick<DnsCheck, 'status' | 'detail'> & { readonly publish?: string };
 

@@ -1,8 +1,8 @@
 // Runs the DNS checks of a sending domain for all mail nodes, since any node may deliver its mail.
 
-import type { DnsResolver } from '../../platform/dns.js';
 import { findDomain } from '../address/domains.js';
 import type { DnsCheck, LoginSummary, PublicDkimKey, SendingDomain } from '../list-types.js';
+import type { DnsResolver } from '../platform/dns.js';
 import { heloProblem, ptrVerdict, spfVerdict } from './address-checks.js';
 import { checkDkim, checkDmarc, dnsCheck, type RecordVerdict } from './dns-records.js';
 import { mxVerdict } from './return-check.js';

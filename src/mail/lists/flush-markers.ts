@@ -4,8 +4,8 @@
 // script in the cache, and a field in the hash `states`. A marker without its field proves a flush.
 // Function libraries would survive too, but the mail nodes' store user may not load them.
 
-import { hasErrorCode, isUnknownCommand } from '../../base/error-replies.js';
-import { lossMarkerName, markerScript } from '../../base/marker-scripts.js';
+import { hasErrorCode, isUnknownCommand } from '../../base/protocol/error-replies.js';
+import { lossMarkerName, markerScript } from '../../base/protocol/marker-scripts.js';
 import { writeEvenIfFull } from '../../client/jobs/full-store.js';
 import { type Script, script } from '../../client/jobs/lua.js';
 import type { JobStore } from '../../client/jobs/store.js';

@@ -4,9 +4,9 @@
 import { reasonOf } from '../../base/errors.js';
 import type { JobStore } from '../../client/jobs/store.js';
 import type { Logger } from '../../observe/logger.js';
-import type { Clock } from '../../platform/clock.js';
-import type { DnsResolver } from '../../platform/dns.js';
+import type { Clock } from '../../platform/time/clock.js';
 import type { DkimKeySummary } from '../list-types.js';
+import type { DnsResolver } from '../platform/dns.js';
 import { checkDkim } from './dns-records.js';
 import { keyInState, withActiveKey } from './domain-record.js';
 import type { ListCache } from './list-cache.js';

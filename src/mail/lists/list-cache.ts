@@ -2,8 +2,8 @@
 // use while the store is unavailable.
 
 import { createPrivateKey } from 'node:crypto';
+import { singleFlight } from '../../base/async/single-flight.js';
 import { reasonOf } from '../../base/errors.js';
-import { singleFlight } from '../../base/single-flight.js';
 import { StoreUnavailableError } from '../../client/connection/store.js';
 import type { Logger } from '../../observe/logger.js';
 import type { DkimKey, StoredDkimKeys } from '../message/dkim.js';

@@ -1,10 +1,10 @@
 // The logins of a node's files together with the stored ones. A name in the files takes precedence,
 // except that disabling applies to both.
 
-import type { Clock } from '../../platform/clock.js';
-import type { Hashing } from '../../platform/hashing.js';
+import type { Clock } from '../../platform/time/clock.js';
 import { type AuthUser, foldCase, UserList } from '../access/auth.js';
 import { type SenderRule, SenderRules } from '../access/sender-rules.js';
+import type { Hashing } from '../platform/hashing.js';
 import { SmtpReply } from '../smtp-reply.js';
 import type { ListCache } from './list-cache.js';
 import { hasPassword, isUnchangedSince, type LoginRecord, passwordDigest } from './login-record.js';

@@ -6,8 +6,8 @@ import { lookAtCluster } from '../../client/coordination/cluster.js';
 import type { ClusterNode } from '../../client/coordination/view.js';
 import { writeEvenIfFull } from '../../client/jobs/full-store.js';
 import type { JobStore } from '../../client/jobs/store.js';
-import type { Clock } from '../../platform/clock.js';
-import { pause } from '../../platform/deadline.js';
+import type { Clock } from '../../platform/time/clock.js';
+import { pause } from '../../platform/time/deadline.js';
 import { listKeys } from '../list-keys.js';
 import { listFactsOf } from './followers.js';
 

@@ -10,7 +10,7 @@ import { SEALED_REPORT_KEY_LEVEL } from '../../base/feature-levels.js';
 import type { ClusterNode } from '../../client/coordination/view.js';
 import { script } from '../../client/jobs/lua.js';
 import type { JobStore } from '../../client/jobs/store.js';
-import type { Entropy } from '../../platform/entropy.js';
+import type { Entropy } from '../../platform/crypto/entropy.js';
 import { type MailKeys, mailKeys } from '../keys.js';
 import * as lua from '../lua/texts.js';
 import { listFactsOf } from './followers.js';

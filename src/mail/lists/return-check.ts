@@ -1,8 +1,8 @@
 // Checks that the MX records of a return domain lead to the nodes that read its reports.
 
-import { canonicalIp } from '../../base/ip-address.js';
-import { escapeControls } from '../../base/visible-text.js';
-import type { DnsResolver } from '../../platform/dns.js';
+import { canonicalIp } from '../../base/addresses/ip-address.js';
+import { escapeControls } from '../../base/text/visible-text.js';
+import type { DnsResolver } from '../platform/dns.js';
 import { heloProblem } from './address-checks.js';
 import { orNoRecords, type RecordVerdict } from './dns-records.js';
 import type { ReturnProfile } from './sending-profile.js';

@@ -1,9 +1,9 @@
 // Reads and changes the sealed logins, domains and settings. lua/put-record.lua has the layout.
 
 import { randomBytes } from 'node:crypto';
-import { isWrongTypeError } from '../../base/error-replies.js';
 import { OperationalError } from '../../base/errors.js';
-import { countText } from '../../base/quantities.js';
+import { isWrongTypeError } from '../../base/protocol/error-replies.js';
+import { countText } from '../../base/text/quantities.js';
 import { writeEvenIfFull } from '../../client/jobs/full-store.js';
 import { script } from '../../client/jobs/lua.js';
 import type { JobStore } from '../../client/jobs/store.js';

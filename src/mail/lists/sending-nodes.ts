@@ -1,6 +1,6 @@
 // The mail nodes with their authenticated sending profiles.
 
-import { escapeControls } from '../../base/visible-text.js';
+import { escapeControls } from '../../base/text/visible-text.js';
 import type { ClusterNode } from '../../client/coordination/view.js';
 import type { JobStore } from '../../client/jobs/store.js';
 import { returnDomainOf } from '../address/return-path.js';

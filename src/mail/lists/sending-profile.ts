@@ -4,9 +4,9 @@
 
 import { createHash } from 'node:crypto';
 import { isIP } from 'node:net';
-import { canonicalIp } from '../../base/ip-address.js';
+import { canonicalIp } from '../../base/addresses/ip-address.js';
 import type { JobStore } from '../../client/jobs/store.js';
-import type { Clock } from '../../platform/clock.js';
+import type { Clock } from '../../platform/time/clock.js';
 import { foldCase } from '../access/auth.js';
 import type { SenderRule } from '../access/sender-rules.js';
 import { domainOf } from '../address/domains.js';

@@ -1,6 +1,6 @@
 // The shared settings as a sealed record, and the revisions that the store and the heartbeats name.
 
-import { isWrongTypeError } from '../../base/error-replies.js';
+import { isWrongTypeError } from '../../base/protocol/error-replies.js';
 import type { ClusterNode } from '../../client/coordination/view.js';
 import { type JobStore, nullIfDenied } from '../../client/jobs/store.js';
 import { listKeys } from '../list-keys.js';

@@ -4,13 +4,13 @@
 // Until the key is reserved, any user with `~*` can create or read it. The program that reserves it
 // therefore replaces what it finds there.
 
-import { classifyReply, hasErrorCode, isErrorReply } from '../../base/error-replies.js';
-import { isDeclaredByDefault, type KeyDeclaration } from '../../base/key-declarations.js';
+import { classifyReply, hasErrorCode, isErrorReply } from '../../base/protocol/error-replies.js';
+import { isDeclaredByDefault, type KeyDeclaration } from '../../base/protocol/key-declarations.js';
 import type { StoreCalls } from '../../client/connection/call-policy.js';
 import { StoreUnavailableError } from '../../client/connection/store.js';
 import { script } from '../../client/jobs/lua.js';
 import type { JobStore } from '../../client/jobs/store.js';
-import { type Entropy, systemEntropy } from '../../platform/entropy.js';
+import { type Entropy, systemEntropy } from '../../platform/crypto/entropy.js';
 import * as lua from '../lua/texts.js';
 
 export const SHARED_KEY_BYTES = 32;

@@ -1,7 +1,7 @@
 // Asks the store for its feature level.
 
-import { isErrorReply } from '../../base/error-replies.js';
-import { parseInfo } from '../../base/info-reply.js';
+import { isErrorReply } from '../../base/protocol/error-replies.js';
+import { parseInfo } from '../../base/protocol/info-reply.js';
 import type { JobStore } from '../../client/jobs/store.js';
 
 /** NaN if the store is not Helios, or refuses INFO. */

@@ -2,11 +2,11 @@
 // It also adds those that a next hop reports as unknown, unless other outcomes cast doubt on that
 // (lua/weigh-outcomes.lua). The check fails open.
 
-import { isOutOfMemory } from '../../base/error-replies.js';
 import { reasonOf } from '../../base/errors.js';
+import { isOutOfMemory } from '../../base/protocol/error-replies.js';
 import { StoreUnavailableError } from '../../client/connection/store.js';
 import type { Logger } from '../../observe/logger.js';
-import type { Clock } from '../../platform/clock.js';
+import type { Clock } from '../../platform/time/clock.js';
 import type { RelayPolicy } from '../access/relay-policy.js';
 import { domainOf } from '../address/domains.js';
 import { loginScopeOf } from '../address/login-scope.js';

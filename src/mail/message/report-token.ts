@@ -6,8 +6,8 @@
 // and of a node that has not read the key yet.
 
 import { createCipheriv, createDecipheriv, createHash, createHmac } from 'node:crypto';
-import type { Clock } from '../../platform/clock.js';
-import type { Entropy } from '../../platform/entropy.js';
+import type { Entropy } from '../../platform/crypto/entropy.js';
+import type { Clock } from '../../platform/time/clock.js';
 import { asciiDomain, domainMatcher, domainOf } from '../address/domains.js';
 import { originalsOf, type ReceivedMessage } from './envelope.js';
 

@@ -3,7 +3,7 @@
 
 import { isAscii } from 'node:buffer';
 import { encode, wrap } from 'libqp';
-import type { Clock } from '../../platform/clock.js';
+import type { Clock } from '../../platform/time/clock.js';
 
 const LF = 10;
 const LINE = /[^\n]*\n|[^\n]+$/g;

@@ -3,7 +3,7 @@
 import { HistoryRecorder } from '../history/recorder.js';
 import type { HistoryCommands } from '../history/streams.js';
 import { type WebhookOptions, WebhookSender } from '../history/webhook-sender.js';
-import type { MailPlatform } from '../platform.js';
+import type { MailPlatform } from '../platform/mail-platform.js';
 import type { MailConfig } from '../settings/settings.js';
 import { addHistoryMetrics } from '../telemetry/history-metrics.js';
 import type { SmtpMetrics } from '../telemetry/metrics.js';

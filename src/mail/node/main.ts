@@ -1,12 +1,12 @@
 // The entry point of helios-smtp.
 
-import { systemClock } from '../../platform/clock.js';
 import { packageVersion, systemProcess } from '../../platform/process.js';
 import { askSecret } from '../../platform/terminal.js';
+import { systemClock } from '../../platform/time/clock.js';
 import { type MainInput, reportingErrors, runDaemon } from '../../service/daemon.js';
 import { hashPassword } from '../access/password-hash.js';
 import { DnsMonitor } from '../lists/dns-monitor.js';
-import { systemMailPlatform } from '../platform.js';
+import { systemMailPlatform } from '../platform/mail-platform.js';
 import { mailCertificates } from '../settings/certificate-files.js';
 import { loadMailConfig } from '../settings/config.js';
 import { readFiles } from '../settings/key-files.js';

@@ -1,8 +1,8 @@
 // Moves a node in and out of maintenance. Draining hands proxied sessions to other nodes, lets
 // direct clients finish their transactions, and releases the node's leases.
 
+import { singleFlight } from '../../base/async/single-flight.js';
 import { reasonOf } from '../../base/errors.js';
-import { singleFlight } from '../../base/single-flight.js';
 import type { WantedState } from '../../client/coordination/cluster.js';
 import type { NodeState } from '../../client/coordination/view.js';
 import type { Logger } from '../../observe/logger.js';

@@ -2,12 +2,12 @@
 // servers or a library user's server (shared-mail.ts).
 
 import type { SMTPServer } from 'smtp-server';
+import { reasonOf } from '../../base/errors.js';
 import {
   CONFIG_IN_EFFECT,
   type ConfigStatus,
   configStatusFields,
-} from '../../base/config-status.js';
-import { reasonOf } from '../../base/errors.js';
+} from '../../base/reports/config-status.js';
 import { StoreUnavailableError } from '../../client/connection/store.js';
 import {
   Cluster,
@@ -17,9 +17,9 @@ import {
 } from '../../client/coordination/cluster.js';
 import type { ClusterView, NodeState } from '../../client/coordination/view.js';
 import type { Logger } from '../../observe/logger.js';
-import type { Clock } from '../../platform/clock.js';
-import type { HttpHandler, HttpListener } from '../../platform/http.js';
-import { listenOrExplain, withIpv4Fallback } from '../../platform/listen.js';
+import type { HttpHandler, HttpListener } from '../../platform/http/http.js';
+import { listenOrExplain, withIpv4Fallback } from '../../platform/network/listen.js';
+import type { Clock } from '../../platform/time/clock.js';
 import { listenStatus } from '../../service/endpoints.js';
 import { logReload } from '../../service/reload.js';
 import { fileLoginDigests } from '../access/file-logins.js';

@@ -3,8 +3,8 @@
 
 import { reasonOf } from '../../base/errors.js';
 import type { Logger } from '../../observe/logger.js';
-import type { Clock } from '../../platform/clock.js';
-import { settledWithin } from '../../platform/deadline.js';
+import type { Clock } from '../../platform/time/clock.js';
+import { settledWithin } from '../../platform/time/deadline.js';
 import { AccessList } from '../address/access-list.js';
 import { isInNetworks } from '../address/networks.js';
 import type { Greylist } from '../limits/greylist.js';

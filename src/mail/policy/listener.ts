@@ -3,15 +3,15 @@
 
 import { createServer, type Server, type Socket } from 'node:net';
 import { reasonOf } from '../../base/errors.js';
-import { LogLimiter } from '../../base/log-limiter.js';
 import type { Logger } from '../../observe/logger.js';
-import type { Clock, Timer } from '../../platform/clock.js';
-import { settledWithin } from '../../platform/deadline.js';
-import { limitClients } from '../../platform/descriptors.js';
-import { listenOrExplain } from '../../platform/listen.js';
-import { listenOnPath } from '../../platform/local-socket.js';
-import { listenOn } from '../../platform/net.js';
+import { limitClients } from '../../platform/network/descriptors.js';
+import { listenOrExplain } from '../../platform/network/listen.js';
+import { listenOnPath } from '../../platform/network/local-socket.js';
+import { listenOn } from '../../platform/network/net.js';
+import type { Clock, Timer } from '../../platform/time/clock.js';
+import { settledWithin } from '../../platform/time/deadline.js';
 import { isInNetworks, type Network } from '../address/networks.js';
+import { LogLimiter } from '../telemetry/log-limiter.js';
 import {
   formatAnswer,
   PolicyProtocolError,

@@ -2,7 +2,7 @@
 
 import { createHash } from 'node:crypto';
 import { isIP } from 'node:net';
-import { canonicalIp } from '../../base/ip-address.js';
+import { canonicalIp } from '../../base/addresses/ip-address.js';
 import { domainOf } from '../address/domains.js';
 import type { Counted } from '../limits/limit.js';
 import type { Caller } from '../limits/uses.js';

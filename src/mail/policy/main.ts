@@ -1,8 +1,8 @@
 // The entry point of helios-policy.
 
 import { createLogger } from '../../observe/logger.js';
-import { systemClock } from '../../platform/clock.js';
 import { systemProcess } from '../../platform/process.js';
+import { systemClock } from '../../platform/time/clock.js';
 import { type MainInput, runDaemon } from '../../service/daemon.js';
 import { allowlistWarnings } from '../address/access-list.js';
 import { GreylistExemptions } from '../limits/greylist-exemptions.js';

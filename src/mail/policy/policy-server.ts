@@ -1,19 +1,19 @@
 // helios-policy: creates its parts, and starts and stops them in order.
 
+import { reasonOf } from '../../base/errors.js';
 import {
   CONFIG_IN_EFFECT,
   type ConfigStatus,
   configStatusFields,
-} from '../../base/config-status.js';
-import { reasonOf } from '../../base/errors.js';
+} from '../../base/reports/config-status.js';
 import type { CallPolicy } from '../../client/connection/call-policy.js';
 import { type StoreTls, StoreUnavailableError } from '../../client/connection/store.js';
 import { Cluster } from '../../client/coordination/cluster.js';
 import { policyPrefix } from '../../client/coordination/refusals.js';
 import type { Logger } from '../../observe/logger.js';
-import type { Clock } from '../../platform/clock.js';
-import { systemEntropy } from '../../platform/entropy.js';
-import type { HttpListener } from '../../platform/http.js';
+import { systemEntropy } from '../../platform/crypto/entropy.js';
+import type { HttpListener } from '../../platform/http/http.js';
+import type { Clock } from '../../platform/time/clock.js';
 import {
   healthRoutes,
   listenStatus,

@@ -1,10 +1,10 @@
 // The sessions that count toward the proxy's smtp.max_clients. As on a node, a newcomer at a full
 // proxy displaces a session of the client that holds the most.
 
-import { LogLimiter } from '../../base/log-limiter.js';
 import type { Logger } from '../../observe/logger.js';
-import type { Clock } from '../../platform/clock.js';
+import type { Clock } from '../../platform/time/clock.js';
 import { ConnectionShares, DISPLACING } from '../limits/connection-shares.js';
+import { LogLimiter } from '../telemetry/log-limiter.js';
 
 export interface AdmittedSession {
   readonly clientIp: string;

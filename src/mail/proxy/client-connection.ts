@@ -4,7 +4,7 @@
 import type { Socket } from 'node:net';
 import { type SecureContext, TLSSocket } from 'node:tls';
 import { OperationalError } from '../../base/errors.js';
-import type { Clock } from '../../platform/clock.js';
+import type { Clock } from '../../platform/time/clock.js';
 import { type Origin, readProxyHeader } from '../receive/adapter/proxy-header.js';
 import { batchReply } from '../receive/adapter/reply-batching.js';
 import { formatReply, type NodeReply } from './reply.js';

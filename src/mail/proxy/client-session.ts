@@ -5,7 +5,7 @@
 import type { SecureContext } from 'node:tls';
 import { reasonOf } from '../../base/errors.js';
 import type { Logger } from '../../observe/logger.js';
-import type { Clock } from '../../platform/clock.js';
+import type { Clock } from '../../platform/time/clock.js';
 import { UNKNOWN_CLIENT } from '../address/balancers.js';
 import { OVER_SHARE } from '../limits/connection-shares.js';
 import {

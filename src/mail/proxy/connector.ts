@@ -1,8 +1,8 @@
 // Opens connections to nodes.
 
 import { reasonOf } from '../../base/errors.js';
-import type { Clock } from '../../platform/clock.js';
-import { systemEntropy } from '../../platform/entropy.js';
+import { systemEntropy } from '../../platform/crypto/entropy.js';
+import type { Clock } from '../../platform/time/clock.js';
 import type { SharedKey } from '../lists/shared-key.js';
 import type { ProxiedClient } from '../receive/proxied-session.js';
 import { type GreetedLink, NodeLink, type NodeLinkOptions } from './node-link.js';

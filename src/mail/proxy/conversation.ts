@@ -4,7 +4,7 @@
 
 import { OperationalError, reasonOf } from '../../base/errors.js';
 import type { Logger } from '../../observe/logger.js';
-import type { Clock } from '../../platform/clock.js';
+import type { Clock } from '../../platform/time/clock.js';
 import type { Origin } from '../receive/adapter/proxy-header.js';
 import type { ProxiedClient } from '../receive/proxied-session.js';
 import type { Purpose } from '../settings/ports.js';

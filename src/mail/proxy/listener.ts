@@ -2,11 +2,11 @@
 
 import { createServer, type Server, type Socket } from 'node:net';
 import type { SecureContext } from 'node:tls';
-import { pause } from '../../platform/deadline.js';
-import { limitClients } from '../../platform/descriptors.js';
-import { systemEntropy } from '../../platform/entropy.js';
-import { listenOrExplain, withIpv4Fallback } from '../../platform/listen.js';
-import { listenOn } from '../../platform/net.js';
+import { systemEntropy } from '../../platform/crypto/entropy.js';
+import { limitClients } from '../../platform/network/descriptors.js';
+import { listenOrExplain, withIpv4Fallback } from '../../platform/network/listen.js';
+import { listenOn } from '../../platform/network/net.js';
+import { pause } from '../../platform/time/deadline.js';
 import { Balancers } from '../address/balancers.js';
 import { type MailPort, overloadReply, type Purpose } from '../settings/ports.js';
 import { AdmittedSessions } from './admitted-sessions.js';

@@ -5,7 +5,7 @@ import { pathToFileURL } from 'node:url';
 import { reasonOf } from '../../base/errors.js';
 import { ConfigError } from '../../config/problem.js';
 import { createLogger } from '../../observe/logger.js';
-import { systemClock } from '../../platform/clock.js';
+import { systemClock } from '../../platform/time/clock.js';
 import { type MainInput, runDaemon } from '../../service/daemon.js';
 import { mailCertificates } from '../settings/certificate-files.js';
 import { readKeyFiles } from '../settings/key-files.js';

@@ -4,7 +4,7 @@
 import { type FileHandle, open, unlink } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { systemEntropy } from '../../platform/entropy.js';
+import { systemEntropy } from '../../platform/crypto/entropy.js';
 
 const IN_MEMORY_BYTES_MAX = 64 * 1024;
 const CHUNKS_MAX = 64;

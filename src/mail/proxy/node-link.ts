@@ -5,7 +5,7 @@
 import { connect, createSecureContext, type TLSSocket } from 'node:tls';
 import { assert } from '../../base/assert.js';
 import { OperationalError, reasonOf } from '../../base/errors.js';
-import type { Clock } from '../../platform/clock.js';
+import type { Clock } from '../../platform/time/clock.js';
 import { PROXY_IDENTITY, PROXY_TLS } from '../receive/adapter/proxy-link.js';
 import type { ProxiedClient } from '../receive/proxied-session.js';
 import { isLeaving, isOverShare, type NodeReply, ReplyReader } from './reply.js';

@@ -4,7 +4,7 @@
 // silent, since moving load off a slow node could cascade. A node that passes health checks but
 // keeps dropping sessions is skipped for a cooldown period.
 
-import type { Clock } from '../../platform/clock.js';
+import type { Clock } from '../../platform/time/clock.js';
 import { type Backend, type Balance, type Chooser, pick } from './balance.js';
 import type { NodeLink } from './node-link.js';
 

@@ -1,14 +1,14 @@
 // Polls the node registry and runs health checks. During a store outage, the pool keeps the last
 // known nodes.
 
+import { singleFlight } from '../../base/async/single-flight.js';
 import { reasonOf } from '../../base/errors.js';
-import { singleFlight } from '../../base/single-flight.js';
 import type { StoreCalls } from '../../client/connection/call-policy.js';
 import { StoreUnavailableError } from '../../client/connection/store.js';
 import { lookAtCluster } from '../../client/coordination/cluster.js';
 import type { ClusterNode } from '../../client/coordination/view.js';
 import type { Logger } from '../../observe/logger.js';
-import type { Clock, Timer } from '../../platform/clock.js';
+import type { Clock, Timer } from '../../platform/time/clock.js';
 import type { SharedKey } from '../lists/shared-key.js';
 import type { NodeConnector } from './connector.js';
 import type { NodeFacts, NodePool, ProxyNode } from './node-pool.js';

@@ -1,13 +1,13 @@
 // helios-proxy: creates its parts, and starts and stops them in order.
 
 import type { SecureContext } from 'node:tls';
-import { CONFIG_IN_EFFECT, type ConfigStatus } from '../../base/config-status.js';
+import { CONFIG_IN_EFFECT, type ConfigStatus } from '../../base/reports/config-status.js';
 import type { CallPolicy } from '../../client/connection/call-policy.js';
 import type { StoreTls } from '../../client/connection/store.js';
 import type { Logger } from '../../observe/logger.js';
-import type { Clock, Timer } from '../../platform/clock.js';
-import type { HttpListener } from '../../platform/http.js';
+import type { HttpListener } from '../../platform/http/http.js';
 import { systemProcess } from '../../platform/process.js';
+import type { Clock, Timer } from '../../platform/time/clock.js';
 import {
   getRoute,
   healthRoutes,

@@ -3,8 +3,8 @@
 // the other nodes may fail at any time.
 
 import type { LanePolicy } from '../../client/jobs/lanes.js';
-import type { Clock } from '../../platform/clock.js';
-import { pause } from '../../platform/deadline.js';
+import type { Clock } from '../../platform/time/clock.js';
+import { pause } from '../../platform/time/deadline.js';
 
 const MIN_BACKOFF_MS = 100;
 const MAX_BACKOFF_MS = 3_000;

@@ -8,7 +8,7 @@ import { isMissingPart } from '../../client/jobs/producer.js';
 import { JobQueue, type QueueOptions } from '../../client/jobs/queue.js';
 import { loadData, loadStates, readState } from '../../client/jobs/records.js';
 import { clockOf, type JobStore } from '../../client/jobs/store.js';
-import { noteStreamedBytes } from '../../platform/short-lived-buffers.js';
+import { noteStreamedBytes } from '../../platform/http/short-lived-buffers.js';
 import { BODY_QUEUE, QueueLayout } from '../queue-layout.js';
 import { PartWindow } from './part-window.js';
 

@@ -4,12 +4,12 @@
 // logins that have not filled the queue, so that neither a dead destination nor one login stops
 // all mail.
 
-import { hasErrorCode, isOutOfMemory } from '../../base/error-replies.js';
 import { reasonOf } from '../../base/errors.js';
+import { hasErrorCode, isOutOfMemory } from '../../base/protocol/error-replies.js';
 import type { StoreCalls } from '../../client/connection/call-policy.js';
 import { StoreUnavailableError } from '../../client/connection/store.js';
 import type { Logger } from '../../observe/logger.js';
-import type { Clock, Timer } from '../../platform/clock.js';
+import type { Clock, Timer } from '../../platform/time/clock.js';
 import { QueueLayout } from '../queue-layout.js';
 import { SmtpReply } from '../smtp-reply.js';
 import { defaultMaxSize, readStoreBudget, type StoreBudget } from './default-size.js';

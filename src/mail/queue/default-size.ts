@@ -1,7 +1,7 @@
 // The default of queue.max_size, derived from the memory limit and the disk of the store.
 
 import { Cluster } from 'ioredis';
-import { parseInfo } from '../../base/info-reply.js';
+import { parseInfo } from '../../base/protocol/info-reply.js';
 import type { Store } from '../../client/connection/store.js';
 import type { QueueSize } from './queue-size.js';
 

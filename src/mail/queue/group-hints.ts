@@ -2,7 +2,7 @@
 // mail starts in that group, which saves moving each job after its MX lookup. A stale hint is
 // harmless, because the scheduler checks the group before every delivery.
 
-import type { Clock } from '../../platform/clock.js';
+import type { Clock } from '../../platform/time/clock.js';
 
 const HINT_TTL_MS = 60_000;
 const HINTS_MAX = 10_000;

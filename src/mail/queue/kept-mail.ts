@@ -18,7 +18,7 @@ import { scanHash } from '../../client/jobs/hash-scan.js';
 import { queueScript, type Script } from '../../client/jobs/lua.js';
 import { QueueSteps } from '../../client/jobs/steps.js';
 import type { JobStore } from '../../client/jobs/store.js';
-import type { Clock } from '../../platform/clock.js';
+import type { Clock } from '../../platform/time/clock.js';
 import { QueueLayout } from '../queue-layout.js';
 import { messageIdOf } from './bodies.js';
 import * as lua from './lua/texts.js';

@@ -4,7 +4,7 @@
 // about half of the limit, and then those of the login that holds the most.
 
 import type { Logger } from '../../observe/logger.js';
-import type { Clock } from '../../platform/clock.js';
+import type { Clock } from '../../platform/time/clock.js';
 import type { KeptMail, KeptSize } from './kept-mail.js';
 
 /** Spare copies may always use this share of the limit. */

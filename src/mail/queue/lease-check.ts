@@ -3,7 +3,7 @@
 
 import type { Job } from '../../client/jobs/job.js';
 import type { JobQueue } from '../../client/jobs/queue.js';
-import type { Clock } from '../../platform/clock.js';
+import type { Clock } from '../../platform/time/clock.js';
 
 export class LeaseLostError extends Error {}
 

@@ -1,7 +1,7 @@
 // Migrates the mail that version 0.1.0 stored, once, when a node starts to deliver. A lock lets one
 // node migrate at a time. Each message moves atomically, so it is always in exactly one queue.
 
-import { nextBackoffMs } from '../../base/backoff.js';
+import { nextBackoffMs } from '../../base/async/backoff.js';
 import { reasonOf } from '../../base/errors.js';
 import { StoreUnavailableError } from '../../client/connection/store.js';
 import { batchesOf } from '../../client/jobs/batches.js';
@@ -11,8 +11,8 @@ import type { QueueKeys } from '../../client/jobs/keys.js';
 import { FIRST_KEY, queueScript, script } from '../../client/jobs/lua.js';
 import { entropyOf, type JobStore } from '../../client/jobs/store.js';
 import type { Logger } from '../../observe/logger.js';
-import type { Clock, Timer } from '../../platform/clock.js';
-import { settledWithin } from '../../platform/deadline.js';
+import type { Clock, Timer } from '../../platform/time/clock.js';
+import { settledWithin } from '../../platform/time/deadline.js';
 import * as lua from '../lua/texts.js';
 import { MESSAGE_QUEUE, QueueLayout } from '../queue-layout.js';
 import { type LegacyMessage, LegacyQueue } from './legacy-queue.js';

@@ -5,7 +5,7 @@
 //   <q>logins:at:<day>      hash, login -> delivered and complained, for each of MAILBOX_PROVIDERS
 //   <q>logins:batch:<id>    string, the number of the last batch that a DailyCounts has saved
 
-import { concurrencyLimit } from '../../base/concurrency-limit.js';
+import { concurrencyLimit } from '../../base/async/concurrency-limit.js';
 import { scanHash } from '../../client/jobs/hash-scan.js';
 import { script } from '../../client/jobs/lua.js';
 import { entropyOf, type JobStore, storeTime } from '../../client/jobs/store.js';

@@ -2,7 +2,7 @@
 // always have one. Each further window of a message costs a round trip, so the window is large. It
 // shrinks on a slow link, where heartbeats and other clients' calls would wait behind the parts.
 
-import type { Clock } from '../../platform/clock.js';
+import type { Clock } from '../../platform/time/clock.js';
 
 const PARTS_MAX = 32;
 const PARTS_MIN = 4;

@@ -3,7 +3,7 @@
 
 import { z } from 'zod';
 import { parseDuration } from '../../config/duration.js';
-import { HttpError } from '../../platform/http.js';
+import { HttpError } from '../../platform/http/http.js';
 import { Response } from '../../service/response.js';
 import { type MessageReference, queueFilterFields } from '../history/history-api.js';
 import { SUMMARY_SIDES } from './domain-ages.js';

@@ -1,17 +1,17 @@
 // Queue inspection and administration for helios-cli and the HTTP APIs. Bodies are read only on
 // request.
 
-import { actionText } from '../../base/audit-text.js';
-import { concurrencyLimit } from '../../base/concurrency-limit.js';
-import { classifyReply } from '../../base/error-replies.js';
+import { concurrencyLimit } from '../../base/async/concurrency-limit.js';
 import { OperationalError } from '../../base/errors.js';
+import { classifyReply } from '../../base/protocol/error-replies.js';
+import { actionText } from '../../base/reports/audit-text.js';
 import { checkIdentifier } from '../../client/jobs/job.js';
 import { JOURNAL, type Journaled } from '../../client/jobs/journal.js';
 import { JobQueue } from '../../client/jobs/queue.js';
 import { ONLY_IN } from '../../client/jobs/queue-admin.js';
 import type { JobOutline, JobState } from '../../client/jobs/queue-view.js';
 import { type JobStore, nullIfDenied } from '../../client/jobs/store.js';
-import type { Clock } from '../../platform/clock.js';
+import type { Clock } from '../../platform/time/clock.js';
 import { loginScopeOf } from '../address/login-scope.js';
 import { encodeEvent } from '../history/events.js';
 import { type MessageFilter, messageMatcher } from '../history/message-filter.js';

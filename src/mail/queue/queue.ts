@@ -13,7 +13,7 @@ import { FOREIGN_PART, type ForeignPart } from '../../client/jobs/parts.js';
 import { isMissingPart } from '../../client/jobs/producer.js';
 import { JobQueue, type QueueCalls, VIA } from '../../client/jobs/queue.js';
 import { clockOf, type JobStore } from '../../client/jobs/store.js';
-import { systemEntropy } from '../../platform/entropy.js';
+import { systemEntropy } from '../../platform/crypto/entropy.js';
 import type { MailEventData } from '../history/history-types.js';
 import type { HistoryRecorder } from '../history/recorder.js';
 import { dsnFor } from '../message/dsn.js';

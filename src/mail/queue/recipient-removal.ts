@@ -6,7 +6,7 @@ import { queueScript } from '../../client/jobs/lua.js';
 import type { JobInfo, JobState, QueueView } from '../../client/jobs/queue-view.js';
 import { QueueSteps, type StepOptions } from '../../client/jobs/steps.js';
 import { entropyOf, type JobStore } from '../../client/jobs/store.js';
-import type { Clock } from '../../platform/clock.js';
+import type { Clock } from '../../platform/time/clock.js';
 import { encodeEvent } from '../history/events.js';
 import { QueueLayout } from '../queue-layout.js';
 import { baseEvent } from './entry-events.js';

@@ -2,7 +2,7 @@
 // the message was counted when it was submitted.
 
 import type { JobStore } from '../../client/jobs/store.js';
-import type { Clock } from '../../platform/clock.js';
+import type { Clock } from '../../platform/time/clock.js';
 import { loginScopeOf } from '../address/login-scope.js';
 import { findSuppression, storedReason } from '../address/suppression-entry.js';
 import { type ListKeys, listKeys } from '../list-keys.js';

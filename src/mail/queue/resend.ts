@@ -3,7 +3,7 @@
 import { JOURNAL } from '../../client/jobs/journal.js';
 import { JobQueue, type QueueOptions } from '../../client/jobs/queue.js';
 import { entropyOf, type JobStore } from '../../client/jobs/store.js';
-import type { Entropy } from '../../platform/entropy.js';
+import type { Entropy } from '../../platform/crypto/entropy.js';
 import { encodeEvent } from '../history/events.js';
 import type { Envelope } from '../message/envelope.js';
 import { MESSAGE_QUEUE } from '../queue-layout.js';

@@ -1,11 +1,11 @@
 // Access checks for each SMTP stage: allow and deny lists, relay rules, DNSBLs, greylisting and
 // rate limits. Each check returns a rejection or null, after any delay that a leaky bucket imposes.
 
+import { canonicalIp } from '../../base/addresses/ip-address.js';
 import { reasonOf } from '../../base/errors.js';
-import { canonicalIp } from '../../base/ip-address.js';
 import type { Logger } from '../../observe/logger.js';
-import type { Clock } from '../../platform/clock.js';
-import { pause } from '../../platform/deadline.js';
+import type { Clock } from '../../platform/time/clock.js';
+import { pause } from '../../platform/time/deadline.js';
 import type { RelayPolicy } from '../access/relay-policy.js';
 import { AccessList, type AccessListEntry } from '../address/access-list.js';
 import { Balancers } from '../address/balancers.js';

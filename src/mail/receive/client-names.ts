@@ -1,11 +1,11 @@
 // Forward-confirmed reverse DNS. A PTR record can claim any name, so the name must also resolve to
 // the client's address.
 
-import { isLoopback } from '../../base/host-port.js';
-import { canonicalIp } from '../../base/ip-address.js';
-import { AnswerCache } from '../../platform/answer-cache.js';
-import type { Clock } from '../../platform/clock.js';
-import type { Dns, DnsResolver } from '../../platform/dns.js';
+import { isLoopback } from '../../base/addresses/host-port.js';
+import { canonicalIp } from '../../base/addresses/ip-address.js';
+import type { Clock } from '../../platform/time/clock.js';
+import { AnswerCache } from '../platform/answer-cache.js';
+import type { Dns, DnsResolver } from '../platform/dns.js';
 
 /** smtp-server waits only 1.5 s, but a later answer is cached for the next connection. */
 const TIMEOUT_MS = 3_000;

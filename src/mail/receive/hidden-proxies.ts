@@ -2,9 +2,9 @@
 // have its address and may relay, which makes an open relay. The sign is a trusted address that
 // greets with the HELO names of several different machines.
 
-import { canonicalIp } from '../../base/ip-address.js';
+import { canonicalIp } from '../../base/addresses/ip-address.js';
 import type { Logger } from '../../observe/logger.js';
-import type { Clock } from '../../platform/clock.js';
+import type { Clock } from '../../platform/time/clock.js';
 import { OPEN_RELAY, OPEN_RELAY_ADVICE } from '../access/relay-policy.js';
 import { registeredDomain } from '../address/registered-domain.js';
 

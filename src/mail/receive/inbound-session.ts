@@ -3,9 +3,9 @@
 // leaves the checks of a message to its transaction.
 
 import type { SMTPServerAddress } from 'smtp-server';
+import { canonicalIp } from '../../base/addresses/ip-address.js';
 import { AssertionError, assert } from '../../base/assert.js';
 import { reasonOf } from '../../base/errors.js';
-import { canonicalIp } from '../../base/ip-address.js';
 import { passwordDigest } from '../lists/login-record.js';
 import type { LoginProof } from '../lists/merged-logins.js';
 import { acceptedEvents, filterEvents } from '../queue/entry-events.js';

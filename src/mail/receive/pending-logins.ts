@@ -2,7 +2,7 @@
 // verified, so parallel guesses cannot exceed the limit of failed logins. Logins run in parallel
 // while that limit has room, and otherwise wait, so that valid ones never reach it.
 
-import { concurrencyLimit } from '../../base/concurrency-limit.js';
+import { concurrencyLimit } from '../../base/async/concurrency-limit.js';
 import type { Receipt } from '../limits/limits.js';
 import { SmtpReply } from '../smtp-reply.js';
 

@@ -2,7 +2,7 @@
 
 import type { CallPolicy, StoreCalls } from '../../client/connection/call-policy.js';
 import type { Logger } from '../../observe/logger.js';
-import type { Clock } from '../../platform/clock.js';
+import type { Clock } from '../../platform/time/clock.js';
 import type { RecipientAliases } from '../address/aliases.js';
 import type { HistoryRecorder } from '../history/recorder.js';
 import type { RateLimits } from '../limits/limits.js';

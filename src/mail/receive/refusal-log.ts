@@ -1,7 +1,7 @@
 // Writes a refused command to the mail log, and to the history if the client is one of our own.
 
 import type { SMTPServerEnvelope } from 'smtp-server';
-import { canonicalIp } from '../../base/ip-address.js';
+import { canonicalIp } from '../../base/addresses/ip-address.js';
 import { enhancedCode } from '../smtp-reply.js';
 import { type LoggedClient, type LoggedRefusal, logRefused } from '../telemetry/mail-log.js';
 import { type ClientLink, senderOf } from './client-link.js';

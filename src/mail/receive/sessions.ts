@@ -8,7 +8,7 @@ import { reasonOf } from '../../base/errors.js';
 import type { CallPolicy } from '../../client/connection/call-policy.js';
 import { script } from '../../client/jobs/lua.js';
 import type { Logger } from '../../observe/logger.js';
-import type { Clock, Timer } from '../../platform/clock.js';
+import type { Clock, Timer } from '../../platform/time/clock.js';
 import type { MailKeys } from '../keys.js';
 import * as lua from '../lua/texts.js';
 

@@ -2,7 +2,7 @@
 // queue, and sends the token in MAIL FROM. A node that finds the key writes its report there. The
 // command is always refused, so no message can follow.
 
-import { canonicalIp } from '../../base/ip-address.js';
+import { canonicalIp } from '../../base/addresses/ip-address.js';
 import { mailKeys } from '../keys.js';
 import type { QueueDepth } from '../queue/queue.js';
 import { SmtpReply } from '../smtp-reply.js';

@@ -2,8 +2,8 @@
 // recipients, its aliases, and its charges to the rate limits.
 
 import type { SMTPServerAddress, SMTPServerEnvelope } from 'smtp-server';
+import { canonicalIp } from '../../base/addresses/ip-address.js';
 import { assert } from '../../base/assert.js';
-import { canonicalIp } from '../../base/ip-address.js';
 import { InvalidValue } from '../../config/problem.js';
 import { returnPathOf } from '../address/return-path.js';
 import { localDomainsOf, qualified } from '../address/table-lookup.js';

@@ -3,10 +3,10 @@
 
 import { statSync } from 'node:fs';
 import { reasonOf } from '../../base/errors.js';
-import { decodeText } from '../../base/text-encoding.js';
+import { decodeText } from '../../base/text/text-encoding.js';
 import type { Logger } from '../../observe/logger.js';
-import type { Clock, Timer } from '../../platform/clock.js';
-import { readSmallFile } from '../../platform/small-file.js';
+import { readSmallFile } from '../../platform/files/small-file.js';
+import type { Clock, Timer } from '../../platform/time/clock.js';
 import { formatWarnings } from '../list-file.js';
 import { type RecipientTable, readRecipients } from './recipient-table.js';
 

@@ -2,16 +2,16 @@
 // share the results in `<ns>recipient:<address>`. A positive result is refreshed after a day, and
 // stays valid while the next hop is unavailable.
 
-import { concurrencyLimit } from '../../base/concurrency-limit.js';
+import { concurrencyLimit } from '../../base/async/concurrency-limit.js';
 import { reasonOf } from '../../base/errors.js';
-import { LogLimiter } from '../../base/log-limiter.js';
 import type { StoreCalls } from '../../client/connection/call-policy.js';
 import type { Logger } from '../../observe/logger.js';
-import type { Clock } from '../../platform/clock.js';
-import { settledWithin } from '../../platform/deadline.js';
+import type { Clock } from '../../platform/time/clock.js';
+import { settledWithin } from '../../platform/time/deadline.js';
 import { SendError } from '../deliver/replies/send-error.js';
 import type { Destination } from '../deliver/routing/routing.js';
 import { mailKeys } from '../keys.js';
+import { LogLimiter } from '../telemetry/log-limiter.js';
 import { type Existence, existenceOf } from './probe-reply.js';
 
 /** `unsure` means that the next hop gave no conclusive answer. */

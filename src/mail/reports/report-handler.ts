@@ -1,11 +1,11 @@
 // Handles the reports that arrive for a return domain. One that quotes the token of a delivery
 // becomes a `bounced` or a `complained` event. The others are listed separately.
 
-import { concurrencyLimit } from '../../base/concurrency-limit.js';
+import { concurrencyLimit } from '../../base/async/concurrency-limit.js';
 import { reasonOf } from '../../base/errors.js';
 import type { Logger } from '../../observe/logger.js';
-import type { Clock } from '../../platform/clock.js';
-import { pause } from '../../platform/deadline.js';
+import type { Clock } from '../../platform/time/clock.js';
+import { pause } from '../../platform/time/deadline.js';
 import type { MailEvent, MailEventData } from '../history/history-types.js';
 import type { HistoryRecorder } from '../history/recorder.js';
 import type { SuppressionGuard } from '../lists/suppression-guard.js';

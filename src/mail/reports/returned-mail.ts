@@ -1,7 +1,7 @@
 // Recognizes mail for a return address that a next hop has routed back to these nodes. Anybody can
 // write a queue ID into a header, and so does another cluster, so only the history proves a pass.
 
-import { concurrencyLimit } from '../../base/concurrency-limit.js';
+import { concurrencyLimit } from '../../base/async/concurrency-limit.js';
 import type { Logger } from '../../observe/logger.js';
 import { mailboxKey } from '../address/table-lookup.js';
 import type { MailEvent } from '../history/history-types.js';

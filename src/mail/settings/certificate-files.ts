@@ -1,6 +1,6 @@
 // The certificate files that the mail programs watch.
 
-import type { CertificateFiles } from '../../platform/credential-files.js';
+import type { CertificateFiles } from '../../platform/network/credential-files.js';
 import type { MailConfig } from './settings.js';
 
 type TlsSetting = `${'store' | 'nextHop'}${'Cert' | 'Key' | 'Ca'}` | 'tlsCert' | 'tlsKey';

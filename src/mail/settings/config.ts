@@ -1,7 +1,7 @@
 // Loads an SMTP node's configuration from flags, environment variables and YAML, and validates
 // combinations of settings.
 
-import { isLoopback } from '../../base/host-port.js';
+import { isLoopback } from '../../base/addresses/host-port.js';
 import { discoverySecretProblem } from '../../client/connection/store-url.js';
 import { InvalidValue } from '../../config/problem.js';
 import {

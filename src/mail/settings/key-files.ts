@@ -4,7 +4,7 @@ import { createPrivateKey, type KeyObject } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { createSecureContext, type SecureContextOptions } from 'node:tls';
 import { reasonOf } from '../../base/errors.js';
-import { asciiText, decodeTextLossily } from '../../base/text-encoding.js';
+import { asciiText, decodeTextLossily } from '../../base/text/text-encoding.js';
 import type { StoreTls } from '../../client/connection/store.js';
 import { ConfigError, InvalidValue } from '../../config/problem.js';
 import { aliasKind, parseAliasTable } from '../address/alias-syntax.js';

@@ -3,7 +3,7 @@
 import { CallPolicy } from '../../client/connection/call-policy.js';
 import { Store, type StoreOptions, type StoreTls } from '../../client/connection/store.js';
 import type { Logger } from '../../observe/logger.js';
-import type { Clock } from '../../platform/clock.js';
+import type { Clock } from '../../platform/time/clock.js';
 import type { MailConfig, storeSettings } from './settings.js';
 import { storeAddressOf } from './store-reload.js';
 

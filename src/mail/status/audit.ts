@@ -1,12 +1,12 @@
 // Records the changes that operators make through an SMTP node's HTTP port, in the node's log and
 // in the store's audit log.
 
-import { resultText } from '../../base/audit-text.js';
-import { isUnsupported } from '../../base/error-replies.js';
 import { reasonOf } from '../../base/errors.js';
+import { isUnsupported } from '../../base/protocol/error-replies.js';
+import { resultText } from '../../base/reports/audit-text.js';
 import type { JobStore } from '../../client/jobs/store.js';
 import type { Logger } from '../../observe/logger.js';
-import { HttpError } from '../../platform/http.js';
+import { HttpError } from '../../platform/http/http.js';
 
 /** Runs an action, and records its outcome. */
 export type RequestAuditor = (

@@ -1,7 +1,7 @@
 // Checks metrics.token, sent as a bearer token or as the Basic password of any user.
 
 import { createHash, timingSafeEqual } from 'node:crypto';
-import type { HttpRequest } from '../../platform/http.js';
+import type { HttpRequest } from '../../platform/http/http.js';
 
 export function hasPassword(request: HttpRequest, password: string): boolean {
   const [, scheme = '', value = ''] =

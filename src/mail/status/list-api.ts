@@ -3,8 +3,8 @@
 // metrics.token does not open these routes: deployments may share that password with the store.
 
 import { z } from 'zod';
-import { isErrorReply } from '../../base/error-replies.js';
 import { OperationalError, reasonOf } from '../../base/errors.js';
+import { isErrorReply } from '../../base/protocol/error-replies.js';
 import {
   claimOf,
   type MailNodeReply,
@@ -12,13 +12,13 @@ import {
   openText,
   SEALED_TEXT,
   sealText,
-} from '../../base/sealed-request.js';
+} from '../../base/protocol/sealed-request.js';
 import { StoreUnavailableError } from '../../client/connection/store.js';
 import { lookAtCluster } from '../../client/coordination/cluster.js';
 import type { JobStore } from '../../client/jobs/store.js';
 import type { Logger } from '../../observe/logger.js';
-import type { Clock } from '../../platform/clock.js';
-import { HttpError, type HttpRequest, type HttpResponse } from '../../platform/http.js';
+import { HttpError, type HttpRequest, type HttpResponse } from '../../platform/http/http.js';
+import type { Clock } from '../../platform/time/clock.js';
 import { json } from '../../service/response.js';
 import { Router } from '../../service/router.js';
 import { RefusedChangeError } from '../admin/refusal.js';

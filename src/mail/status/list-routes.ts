@@ -2,8 +2,8 @@
 // because they need lists.secret. list-api.ts authenticates their callers.
 
 import { z } from 'zod';
-import { actionText } from '../../base/audit-text.js';
-import { pluralize } from '../../base/quantities.js';
+import { actionText } from '../../base/reports/audit-text.js';
+import { pluralize } from '../../base/text/quantities.js';
 import { parseDuration } from '../../config/duration.js';
 import type { Routable } from '../../service/router.js';
 import { addDomain, checkDomain, removeDomain, rotateKey } from '../admin/domains.js';

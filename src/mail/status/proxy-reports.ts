@@ -1,12 +1,12 @@
 // Lets `doctor` see the reload status of proxies, which have no heartbeat. A proxy writes to the
 // store only while its configuration is not in effect, or lists stale store hosts.
 
-import { type ConfigStatus, configStatusFields } from '../../base/config-status.js';
 import { reasonOf } from '../../base/errors.js';
+import { type ConfigStatus, configStatusFields } from '../../base/reports/config-status.js';
 import type { Store } from '../../client/connection/store.js';
 import { Cluster } from '../../client/coordination/cluster.js';
 import type { Logger } from '../../observe/logger.js';
-import type { Clock, Timer } from '../../platform/clock.js';
+import type { Clock, Timer } from '../../platform/time/clock.js';
 
 const HEARTBEAT_MS = 2_000;
 const HEARTBEAT_TIMEOUT_MS = 8_000;

@@ -14,9 +14,9 @@
 // With ?login=, a route for one ID answers 404 for the message of another login.
 
 import { z } from 'zod';
-import { actionText } from '../../base/audit-text.js';
+import { actionText } from '../../base/reports/audit-text.js';
 import { StoreUnavailableError } from '../../client/connection/store.js';
-import { HttpError, type HttpRequest, type HttpResponse } from '../../platform/http.js';
+import { HttpError, type HttpRequest, type HttpResponse } from '../../platform/http/http.js';
 import { json, responseOf } from '../../service/response.js';
 import { type Routable, Router } from '../../service/router.js';
 import { loginField, searchFields, searchHistory, showHistory } from '../history/history-api.js';

@@ -2,8 +2,8 @@
 // them, because a filter that is ignored widens the change.
 
 import { z } from 'zod';
-import { fieldProblems, PLAIN_MESSAGES } from '../../base/field-problems.js';
-import { HttpError, type HttpRequest } from '../../platform/http.js';
+import { fieldProblems, PLAIN_MESSAGES } from '../../base/text/field-problems.js';
+import { HttpError, type HttpRequest } from '../../platform/http/http.js';
 
 export const NO_PARAMETERS = z.strictObject({});
 

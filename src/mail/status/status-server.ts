@@ -16,10 +16,10 @@
 // show mail addresses or change state accept only loopback clients that are not browsers.
 
 import type { Registry } from 'prom-client';
+import { isLocalName, isLoopback, splitHostPort } from '../../base/addresses/host-port.js';
 import { reasonOf } from '../../base/errors.js';
-import { isLocalName, isLoopback, splitHostPort } from '../../base/host-port.js';
 import type { WantedState } from '../../client/coordination/cluster.js';
-import { HttpError, type HttpHandler, type HttpRequest } from '../../platform/http.js';
+import { HttpError, type HttpHandler, type HttpRequest } from '../../platform/http/http.js';
 import {
   getRoute,
   healthRoutes,

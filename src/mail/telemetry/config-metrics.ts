@@ -1,6 +1,6 @@
 // The reload metrics of the mail programs.
 
-import { CONFIG_GAUGES, type ConfigStatus } from '../../base/config-status.js';
+import { CONFIG_GAUGES, type ConfigStatus } from '../../base/reports/config-status.js';
 import type { MetricRegistry } from './metric-registry.js';
 
 export function addConfigMetrics(registry: MetricRegistry, status: () => ConfigStatus): void {

@@ -1,10 +1,10 @@
 // Credentials for s3://, from the first source that is configured. A source that fails is never
 // replaced by the next, and the instance profile is used only if a setting asks for it.
 
-import { CREDENTIALS_VARIABLE } from '../../base/backup-location.js';
-import { linesOf } from '../../base/text-encoding.js';
-import type { Clock } from '../../platform/clock.js';
-import type { Disk } from '../../platform/disk.js';
+import { CREDENTIALS_VARIABLE } from '../../base/addresses/backup-location.js';
+import { linesOf } from '../../base/text/text-encoding.js';
+import type { Disk } from '../../platform/files/disk.js';
+import type { Clock } from '../../platform/time/clock.js';
 import { bucketError, type Variables } from './aws-http.js';
 import { containerSource, instanceSource, webIdentitySource } from './aws-roles.js';
 import {

@@ -1,7 +1,7 @@
 // HTTP helpers for object stores: endpoint URLs, and reading a reply with size and time limits.
 
 import { OperationalError } from '../../base/errors.js';
-import { type HttpCall, type HttpReply, httpRequest } from '../../platform/http-client.js';
+import { type HttpCall, type HttpReply, httpRequest } from '../../platform/http/http-client.js';
 
 /** The value of an environment variable. */
 export type Variables = (name: string) => string | undefined;

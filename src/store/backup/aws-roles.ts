@@ -1,8 +1,8 @@
 // Temporary credentials of an AWS role: for a web identity, a container or an EC2 instance.
 
-import type { Clock } from '../../platform/clock.js';
-import type { Disk } from '../../platform/disk.js';
-import { parseIsoTime } from '../../platform/iso-time.js';
+import type { Disk } from '../../platform/files/disk.js';
+import type { Clock } from '../../platform/time/clock.js';
+import { parseIsoTime } from '../../platform/time/iso-time.js';
 import {
   amazonDomain,
   bucketError,

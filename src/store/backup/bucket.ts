@@ -1,9 +1,9 @@
 // Backups in an object store with the S3 API, which Google Cloud Storage has too.
 
 import { createHash } from 'node:crypto';
-import type { BucketLocation } from '../../base/backup-location.js';
-import { type Clock, systemClock } from '../../platform/clock.js';
-import type { Disk, FileToRead } from '../../platform/disk.js';
+import type { BucketLocation } from '../../base/addresses/backup-location.js';
+import type { Disk, FileToRead } from '../../platform/files/disk.js';
+import { type Clock, systemClock } from '../../platform/time/clock.js';
 import { bucketError, type Variables } from './aws-http.js';
 import { DESCRIPTION, isBackupName } from './names.js';
 import { mapOverlapped, REQUESTS_MAX } from './overlap.js';

@@ -2,7 +2,7 @@
 
 import { basename } from 'node:path';
 import { OperationalError, reasonOf } from '../../base/errors.js';
-import { isoTime } from '../../platform/iso-time.js';
+import { isoTime } from '../../platform/time/iso-time.js';
 import { type BackupDescription, parseDescription } from './description.js';
 import { isWithin, type RestorePoint, reaches, type TimedIndex } from './moment.js';
 import {

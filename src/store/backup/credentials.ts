@@ -1,12 +1,12 @@
 // What all sources of bucket credentials share: their types, the cache that renews temporary
 // credentials, and requests to the services that issue them.
 
-import { CREDENTIALS_VARIABLE } from '../../base/backup-location.js';
+import { CREDENTIALS_VARIABLE } from '../../base/addresses/backup-location.js';
 import { reasonOf } from '../../base/errors.js';
-import { asciiText } from '../../base/text-encoding.js';
-import type { Clock } from '../../platform/clock.js';
-import type { Disk } from '../../platform/disk.js';
-import { type HttpCall, httpRequest } from '../../platform/http-client.js';
+import { asciiText } from '../../base/text/text-encoding.js';
+import type { Disk } from '../../platform/files/disk.js';
+import { type HttpCall, httpRequest } from '../../platform/http/http-client.js';
+import type { Clock } from '../../platform/time/clock.js';
 import { bucketError, type Variables } from './aws-http.js';
 import { textOf } from './xml.js';
 

@@ -1,7 +1,7 @@
 // Reads and writes backup.json, the metadata file of a backup.
 
 import { OperationalError } from '../../base/errors.js';
-import { isoTime } from '../../platform/iso-time.js';
+import { isoTime } from '../../platform/time/iso-time.js';
 import type { CopyMetadata } from './copy.js';
 
 /** Add a format when an older version would misread a backup. Every version reads format 1. */

@@ -2,8 +2,8 @@
 
 import { randomUUID } from 'node:crypto';
 import { OperationalError } from '../../base/errors.js';
-import type { Disk, FileToRead } from '../../platform/disk.js';
-import { DiskError, isDiskFull } from '../../platform/disk-fault.js';
+import type { Disk, FileToRead } from '../../platform/files/disk.js';
+import { DiskError, isDiskFull } from '../../platform/files/disk-fault.js';
 import { SnapshotSink } from '../storage/snapshot-sink.js';
 import { DESCRIPTION, isBackupFile, isBackupName, isMarker } from './names.js';
 import { mapOverlapped } from './overlap.js';

@@ -2,8 +2,8 @@
 // format. File names and backup.json stay in clear text, so listing and retention need no key.
 
 import { OperationalError } from '../../base/errors.js';
-import { AgeError, decryptAge, encryptAge } from '../../platform/age-thread.js';
-import type { FileToRead } from '../../platform/disk.js';
+import type { FileToRead } from '../../platform/files/disk.js';
+import { AgeError, decryptAge, encryptAge } from '../platform/age/age-thread.js';
 import type { StoredBackup } from './catalogue.js';
 import { SNAPSHOT, storedName } from './names.js';
 import { type BackupKey, type BackupTarget, pathIn, singleChunk } from './target.js';

@@ -2,10 +2,10 @@
 // keys or a credentials file.
 
 import { sign } from 'node:crypto';
-import { CREDENTIALS_VARIABLE } from '../../base/backup-location.js';
-import type { Clock } from '../../platform/clock.js';
-import type { Disk } from '../../platform/disk.js';
-import { parseIsoTime } from '../../platform/iso-time.js';
+import { CREDENTIALS_VARIABLE } from '../../base/addresses/backup-location.js';
+import type { Disk } from '../../platform/files/disk.js';
+import type { Clock } from '../../platform/time/clock.js';
+import { parseIsoTime } from '../../platform/time/iso-time.js';
 import { bucketError, endpointIn, type Variables } from './aws-http.js';
 import {
   askIssuer,

@@ -1,6 +1,6 @@
 // The target of a point-in-time recovery.
 
-import { parseIsoTime } from '../../platform/iso-time.js';
+import { parseIsoTime } from '../../platform/time/iso-time.js';
 
 /** A log index, or Unix time in ms. Both are inclusive. */
 export type RestorePoint = { readonly index: number } | { readonly time: number };

@@ -15,7 +15,7 @@
 //
 // In an encrypted backup, the names of the snapshot and the segments end in `.age`.
 
-import { isoTime, parseIsoTime } from '../../platform/iso-time.js';
+import { isoTime, parseIsoTime } from '../../platform/time/iso-time.js';
 import type { LogPosition, TimedIndex } from './moment.js';
 import type { StoredFile } from './target.js';
 

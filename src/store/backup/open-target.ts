@@ -1,7 +1,7 @@
 // Opens a backup target from its path or URL.
 
-import { isMistypedUrl, isUrl, parseBucketUrl } from '../../base/backup-location.js';
-import type { Disk } from '../../platform/disk.js';
+import { isMistypedUrl, isUrl, parseBucketUrl } from '../../base/addresses/backup-location.js';
+import type { Disk } from '../../platform/files/disk.js';
 import type { Variables } from './bucket.js';
 import { Directory } from './directory.js';
 import type { BackupTarget } from './target.js';

@@ -1,8 +1,8 @@
 // What differs between s3:// and gs://: the address of a bucket, its region and its credentials.
 
-import type { BucketLocation } from '../../base/backup-location.js';
-import type { Clock } from '../../platform/clock.js';
-import type { Disk } from '../../platform/disk.js';
+import type { BucketLocation } from '../../base/addresses/backup-location.js';
+import type { Disk } from '../../platform/files/disk.js';
+import type { Clock } from '../../platform/time/clock.js';
 import { findAwsCredentials } from './aws-credentials.js';
 import {
   amazonDomain,

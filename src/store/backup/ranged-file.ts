@@ -1,6 +1,6 @@
 // Reads a remote file in ranges, and downloads the next ranges while a sequential reader is busy.
 
-import type { FileToRead } from '../../platform/disk.js';
+import type { FileToRead } from '../../platform/files/disk.js';
 
 const RANGE_BYTES = 8 * 2 ** 20;
 const RANGES_AHEAD = 2;

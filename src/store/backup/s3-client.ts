@@ -2,11 +2,11 @@
 // replies are retried with exponential backoff.
 
 import { AwsV4Signer } from 'aws4fetch';
-import { nextBackoffMs } from '../../base/backoff.js';
+import { nextBackoffMs } from '../../base/async/backoff.js';
 import { OperationalError, reasonOf } from '../../base/errors.js';
-import type { Clock } from '../../platform/clock.js';
-import { pause } from '../../platform/deadline.js';
-import type { HttpReply } from '../../platform/http-client.js';
+import type { HttpReply } from '../../platform/http/http-client.js';
+import type { Clock } from '../../platform/time/clock.js';
+import { pause } from '../../platform/time/deadline.js';
 import { awsRequest, bucketError } from './aws-http.js';
 import type { Credentials } from './credentials.js';
 import type { BucketAccess } from './providers.js';

@@ -1,8 +1,8 @@
 // Parses successful S3 replies. A proxy or a misconfigured endpoint can answer anything with status
 // 200, so each function throws unless the reply is what its request calls for.
 
-import type { HttpReply } from '../../platform/http-client.js';
-import { parseIsoTime } from '../../platform/iso-time.js';
+import type { HttpReply } from '../../platform/http/http-client.js';
+import { parseIsoTime } from '../../platform/time/iso-time.js';
 import type { StoredFile } from './target.js';
 import { elementsOf, rootOf, textOf } from './xml.js';
 

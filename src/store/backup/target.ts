@@ -1,7 +1,7 @@
 // A backup target is a directory or an S3 bucket. Files are written atomically, and each backup has
 // its own folder.
 
-import type { FileToRead } from '../../platform/disk.js';
+import type { FileToRead } from '../../platform/files/disk.js';
 
 export interface StoredFile {
   readonly name: string;

@@ -1,6 +1,6 @@
 // Shared argument parsers. Most throw the same error reply as Redis.
 
-import { parseDouble, parseInt64, parseSafeInteger } from '../../base/numbers.js';
+import { parseDouble, parseInt64, parseSafeInteger } from '../../base/text/numbers.js';
 import type { Database } from '../keyspace/database.js';
 import { DATABASE_COUNT } from '../keyspace/keyspace.js';
 import { ErrorReply } from '../resp/reply.js';

@@ -2,8 +2,8 @@
 // texts match Redis 7.2.
 
 import { assertNever } from '../../base/assert.js';
-import { INT64_MAX } from '../../base/numbers.js';
-import type { Rng } from '../../base/rng.js';
+import { INT64_MAX } from '../../base/text/numbers.js';
+import type { Rng } from '../base/rng.js';
 import type { EventName } from '../keyspace/events.js';
 import type { CollectionValue, Value } from '../keyspace/value.js';
 import { ErrorReply } from '../resp/reply.js';

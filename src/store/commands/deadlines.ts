@@ -2,7 +2,7 @@
 // in Redis, an int64 overflow is rejected before anything changes.
 // DIVERGES: times are capped at 2^53 - 1 ms (the year 287396).
 
-import { INT64_MAX, INT64_MIN } from '../../base/numbers.js';
+import { INT64_MAX, INT64_MIN } from '../../base/text/numbers.js';
 import { int64 } from './arguments.js';
 import { invalidExpire } from './errors.js';
 

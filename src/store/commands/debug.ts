@@ -1,7 +1,7 @@
 // DEBUG subcommands that read data, and no-op versions of the tuning subcommands that Redis test
 // suites call. The other subcommands are in server/commands/debug.ts.
 
-import { hexadecimal } from '../../base/sha1.js';
+import { hexadecimal } from '../base/sha1.js';
 import { ErrorReply, OK, type Reply, SimpleString } from '../resp/reply.js';
 import { keyspaceDigest, valueDigest } from './digest.js';
 import { NO_SUCH_KEY } from './errors.js';

@@ -3,8 +3,8 @@
 // digest (keyspace/digest.ts).
 
 import { assertNever } from '../../base/assert.js';
-import { formatShortest } from '../../base/numbers.js';
-import { sha1, sha1Bytes } from '../../base/sha1.js';
+import { formatShortest } from '../../base/text/numbers.js';
+import { sha1, sha1Bytes } from '../base/sha1.js';
 import type { Database } from '../keyspace/database.js';
 import type { Keyspace } from '../keyspace/keyspace.js';
 import { RawString } from '../keyspace/raw-string.js';

@@ -3,7 +3,7 @@
 //
 // A reply with copied bytes can be sent only once.
 
-import { DOUBLE_BYTES_MAX, putDouble } from '../../base/numbers.js';
+import { DOUBLE_BYTES_MAX, putDouble } from '../../base/text/numbers.js';
 import { newSpan } from '../keyspace/cell.js';
 import { Listpack } from '../keyspace/listpack.js';
 import { NAME, type RowBlock, VALUE } from '../keyspace/row-block.js';

@@ -7,7 +7,7 @@
 // edits do not change.
 
 import { SCAN_NAMES_ONLY_LEVEL } from '../../base/feature-levels.js';
-import { GlobPattern } from '../../base/glob.js';
+import { GlobPattern } from '../../base/text/glob.js';
 import { cellLength, type RowCell } from '../keyspace/cell.js';
 import { countBytes } from '../keyspace/work.js';
 import { ErrorReply, type Reply } from '../resp/reply.js';

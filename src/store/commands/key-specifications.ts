@@ -1,7 +1,7 @@
 // Key specifications: which arguments of a command are keys, and how the command uses them. COMMAND
 // INFO, COMMAND GETKEYS and a command's cost in scripts are derived from them.
 
-import { parseSafeInteger } from '../../base/numbers.js';
+import { parseSafeInteger } from '../../base/text/numbers.js';
 
 type Args = readonly string[];
 

@@ -2,7 +2,7 @@
 // the entry and on Keyspace.bytes, so all members refuse or stop the same command.
 
 import { SPARE_MEMORY_LEVEL } from '../../base/feature-levels.js';
-import type { MemoryLimits } from '../../base/log-entry.js';
+import type { MemoryLimits } from '../base/log-entry.js';
 import type { Keyspace } from '../keyspace/keyspace.js';
 import { KEY_BYTES } from '../keyspace/memory.js';
 import { countBytes } from '../keyspace/work.js';

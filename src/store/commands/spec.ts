@@ -3,7 +3,7 @@
 // other table is keyed by command name.
 
 import { BASE_LEVEL } from '../../base/feature-levels.js';
-import type { Rng } from '../../base/rng.js';
+import type { Rng } from '../base/rng.js';
 import type { Database } from '../keyspace/database.js';
 import type { Keyspace } from '../keyspace/keyspace.js';
 import type { PackableValue } from '../keyspace/value.js';

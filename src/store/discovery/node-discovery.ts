@@ -9,10 +9,10 @@ import {
   discoverNodes,
 } from '../../client/connection/discovery.js';
 import type { LogFields, Logger } from '../../observe/logger.js';
-import type { Clock, Timer } from '../../platform/clock.js';
-import type { ProvenIdentity } from '../../platform/discovery-proof.js';
-import { MdnsResponder } from '../../platform/mdns.js';
-import { readPem } from '../../platform/tls-port.js';
+import type { ProvenIdentity } from '../../platform/crypto/discovery-proof.js';
+import { readPem } from '../../platform/network/credential-files.js';
+import { MdnsResponder } from '../../platform/network/mdns.js';
+import type { Clock, Timer } from '../../platform/time/clock.js';
 import type { GroupMember } from '../replica/group-member.js';
 import type { AtlasValues } from '../settings/atlas-settings.js';
 import type { Config } from '../settings/load.js';

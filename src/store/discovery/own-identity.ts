@@ -1,7 +1,7 @@
 // The identity that this node reveals to a client that has proven the discovery secret.
 
 import { formatEndpoint } from '../../config/endpoint.js';
-import type { ClusterStanding, ProvenIdentity } from '../../platform/discovery-proof.js';
+import type { ClusterStanding, ProvenIdentity } from '../../platform/crypto/discovery-proof.js';
 import { seeksCluster } from '../replica/boot/seed-nodes.js';
 import type { GroupMember } from '../replica/group-member.js';
 import type { Config } from '../settings/load.js';

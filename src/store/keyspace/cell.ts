@@ -5,7 +5,7 @@
 // A collection's encoding, order, counted work and size estimate are replicated. Where its bytes
 // are is local to a member, and no result may depend on it.
 
-import { type ByteSpan, copyBytes, latin1, putLatin1 } from '../../base/latin1.js';
+import { type ByteSpan, copyBytes, latin1, putLatin1 } from '../../base/text/latin1.js';
 
 export type RowCell = string | ByteSpan;
 

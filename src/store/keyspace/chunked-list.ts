@@ -2,9 +2,9 @@
 // time; those in the middle change one block after a walk over the row counts from the nearer end.
 
 import { assert } from '../../base/assert.js';
-import { preallocateArray } from '../../base/long-array.js';
 import { newSpan, type RowCell } from './cell.js';
 import type { Listpack } from './listpack.js';
+import { preallocateArray } from './long-array.js';
 import { NAME, ROW_LAYOUT, RowBlock } from './row-block.js';
 import { RowStore, type RowVisitor } from './row-store.js';
 import { countReads } from './work.js';

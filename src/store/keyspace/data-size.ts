@@ -1,6 +1,6 @@
 // The size of a set of keys, and how it divides between memory and disk.
 
-import { blocksFor, VALUE_BLOCK_BYTES } from '../../base/value-storage.js';
+import { blocksFor, VALUE_BLOCK_BYTES } from '../base/value-storage.js';
 
 /** Estimated memory of an external string whose content is on disk. */
 export const HANDLE_BYTES = 192;

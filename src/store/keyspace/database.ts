@@ -5,8 +5,8 @@
 // the old value, and listeners are notified.
 
 import { assert } from '../../base/assert.js';
-import type { ByteSpan } from '../../base/latin1.js';
-import type { Rng } from '../../base/rng.js';
+import type { ByteSpan } from '../../base/text/latin1.js';
+import type { Rng } from '../base/rng.js';
 import { newSpan } from './cell.js';
 import type { DataSize } from './data-size.js';
 import { DeadlineQueue } from './deadline-queue.js';

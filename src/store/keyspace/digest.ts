@@ -6,8 +6,8 @@
 // generators, which yield so that the event loop is not blocked.
 
 import { assertNever } from '../../base/assert.js';
-import { type ByteSpan, putInteger } from '../../base/latin1.js';
-import { runToEnd as finishSteps, type Steps } from '../../base/steps.js';
+import { type ByteSpan, putInteger } from '../../base/text/latin1.js';
+import { runToEnd as finishSteps, type Steps } from '../base/steps.js';
 import { newSpan, type RowCell } from './cell.js';
 import { PENDING_WORDS } from './consumer-group.js';
 import type { HashValue } from './hash.js';

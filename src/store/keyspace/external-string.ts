@@ -5,7 +5,7 @@
 // Code that keeps a handle beyond one command must retain it, as a snapshot does. Otherwise the
 // next value can reuse its place in the file or in memory. A failed read exits the process.
 
-import { STORED_VALUE_BYTES_MAX, type ValueLocation } from '../../base/value-storage.js';
+import { STORED_VALUE_BYTES_MAX, type ValueLocation } from '../base/value-storage.js';
 
 const EXTERNAL_BYTES_MIN = 1001;
 

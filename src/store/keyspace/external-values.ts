@@ -10,7 +10,7 @@ import {
   MissingValueError,
   UnreadableValueError,
   type ValueStorage,
-} from '../../base/value-storage.js';
+} from '../base/value-storage.js';
 import { ExternalString } from './external-string.js';
 
 export interface SpillPolicy {

@@ -4,7 +4,7 @@
 // A position encodes a chunk and a row, and is valid until a row is inserted or removed.
 // Invariants: no chunk is empty; one of any two neighbours is more than a quarter full.
 
-import { Heap } from '../../base/heap.js';
+import { Heap } from '../../base/collections/heap.js';
 import { copyOnWrite, share } from './copy-on-write.js';
 import { joinHalves, lowerHalf, type StreamId, type Uint64, upperHalf } from './stream-id.js';
 import { type OldChunk, OldChunks } from './undo/old-chunks.js';

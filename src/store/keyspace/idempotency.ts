@@ -2,7 +2,7 @@
 // and the entries that they created. As in Redis, a record is as old as its entry's ID says.
 // Only the entries' IDs order the records, so a loaded or rolled-back state equals the original.
 
-import { sha1Hex } from '../../base/sha1.js';
+import { sha1Hex } from '../base/sha1.js';
 import { IdTable } from './id-table.js';
 import { formatId, isBefore, type StreamId } from './stream-id.js';
 import type { UndoLog } from './undo/undo-log.js';

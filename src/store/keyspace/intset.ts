@@ -3,7 +3,7 @@
 // JavaScript compares numbers and bigints by value.
 
 import { assert } from '../../base/assert.js';
-import type { ByteSpan } from '../../base/latin1.js';
+import type { ByteSpan } from '../../base/text/latin1.js';
 import { int32At, PackedBytes } from './packed-bytes.js';
 
 export type Int64 = number | bigint;

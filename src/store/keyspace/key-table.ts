@@ -8,6 +8,7 @@
 // The table itself decides which strings are external, so every way of storing a key agrees.
 
 import { assert } from '../../base/assert.js';
+import { isExternalKey } from '../../base/protocol/mail-on-disk.js';
 import {
   type ByteSpan,
   copyBytes,
@@ -15,8 +16,7 @@ import {
   latin1,
   putInteger,
   putLatin1,
-} from '../../base/latin1.js';
-import { isExternalKey } from '../../base/mail-on-disk.js';
+} from '../../base/text/latin1.js';
 import type { CandidateSlots } from './candidate-slots.js';
 import { canonicalOrder } from './canonical-order.js';
 import { cellText } from './cell.js';

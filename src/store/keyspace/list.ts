@@ -6,7 +6,7 @@
 // agree with the others.
 
 import { assert } from '../../base/assert.js';
-import type { ByteSpan } from '../../base/latin1.js';
+import type { ByteSpan } from '../../base/text/latin1.js';
 import { ChunkedList, type OnMatch } from './chunked-list.js';
 import { Listpack, listpackEntryBytes } from './listpack.js';
 import { MutableValue, ROW_OVERHEADS, rowBytes } from './memory.js';

@@ -7,8 +7,13 @@
 // equal bytes.
 
 import { assert } from '../../base/assert.js';
-import { type ByteSpan, copyBytes, latin1, putInteger, putLatin1 } from '../../base/latin1.js';
-import { formatDouble, parseDouble, parseInt64, parseShortDecimal } from '../../base/numbers.js';
+import { type ByteSpan, copyBytes, latin1, putInteger, putLatin1 } from '../../base/text/latin1.js';
+import {
+  formatDouble,
+  parseDouble,
+  parseInt64,
+  parseShortDecimal,
+} from '../../base/text/numbers.js';
 import { cellByte, cellLength, cellText, type RowCell } from './cell.js';
 import { int32At, PackedBytes } from './packed-bytes.js';
 import { countReads } from './work.js';

@@ -2,7 +2,7 @@
 // page, followed by spare room. An edit that outgrows this room moves the bytes to a shared scratch
 // buffer until they are stored again.
 
-import { copyBytes } from '../../base/latin1.js';
+import { copyBytes } from '../../base/text/latin1.js';
 import { returnScratchBuffer, SCRATCH_BUFFER_BYTES, takeScratchBuffer } from './scratch-buffers.js';
 
 export abstract class PackedBytes {

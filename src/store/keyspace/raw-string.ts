@@ -2,7 +2,7 @@
 // buffer, so the cost of an edit does not depend on the length of the string. OBJECT ENCODING
 // returns `raw`.
 
-import { copyBytes } from '../../base/latin1.js';
+import { copyBytes } from '../../base/text/latin1.js';
 import { MutableValue } from './memory.js';
 import { OldBytes } from './undo/old-bytes.js';
 import type { UndoLog } from './undo/undo-log.js';

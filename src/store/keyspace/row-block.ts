@@ -11,7 +11,7 @@
 // The gaps make edits at both ends cheap. Entries get their numbers with the first one that is not
 // 0. A cell that is long or does not fit is kept as a string, and takes no bytes in the block.
 
-import { type ByteSpan, copyBytes, latin1 } from '../../base/latin1.js';
+import { type ByteSpan, copyBytes, latin1 } from '../../base/text/latin1.js';
 import {
   cellByte,
   cellLength,

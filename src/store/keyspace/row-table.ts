@@ -1,8 +1,8 @@
 // The rows of a set or hash with the encoding `hashtable`. Every block but the last is full, so a
 // position is read in O(1). A deleted row is replaced by the last one.
 
-import { preallocateArray } from '../../base/long-array.js';
 import { newSpan, type RowCell } from './cell.js';
+import { preallocateArray } from './long-array.js';
 import { NAME, ROW_LAYOUT, RowBlock, type RowColumn, VALUE } from './row-block.js';
 import { INDEXED_ROWS_MIN, RowStore, type RowVisitor, UNINDEXED_ROWS_MAX } from './row-store.js';
 import { type KeyHolder, SlotIndex } from './slot-index.js';

@@ -1,7 +1,7 @@
 // The members of a small sorted set in a listpack, in which members and scores alternate, ordered
 // by score, then by member. A score of -0 is stored as 0, as in Redis.
 
-import type { ByteSpan } from '../../base/latin1.js';
+import type { ByteSpan } from '../../base/text/latin1.js';
 import { Listpack } from './listpack.js';
 
 const memberSpan: ByteSpan = { bytes: Buffer.alloc(0), start: 0, end: 0 };

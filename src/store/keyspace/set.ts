@@ -5,7 +5,7 @@
 // for all later edits, random choices and scans.
 
 import { assert } from '../../base/assert.js';
-import { parseInt64 } from '../../base/numbers.js';
+import { parseInt64 } from '../../base/text/numbers.js';
 import { cellText, newSpan, type RowCell } from './cell.js';
 import { type Int64, Intset } from './intset.js';
 import { Listpack } from './listpack.js';

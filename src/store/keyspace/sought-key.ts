@@ -1,7 +1,7 @@
 // Scratch space for the key being looked up, as bytes, 32-bit words and a hash. Words compare and
 // hash faster than characters. The hash is keyed HalfSipHash-1-2, which prevents hash flooding.
 
-import { putLatin1 } from '../../base/latin1.js';
+import { putLatin1 } from '../../base/text/latin1.js';
 import type { RowCell } from './cell.js';
 
 const INITIAL_BYTES = 4096;

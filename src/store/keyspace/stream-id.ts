@@ -1,7 +1,7 @@
 // Ids of stream entries: milliseconds and a sequence number, both unsigned 64-bit integers. A part
 // is a number if it is a safe integer, otherwise a bigint. So `===` and `<` compare parts exactly.
 
-import { toNumberIfSafe } from '../../base/numbers.js';
+import { toNumberIfSafe } from '../../base/text/numbers.js';
 
 export type Uint64 = number | bigint;
 

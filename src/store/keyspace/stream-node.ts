@@ -6,7 +6,7 @@
 // field-value pairs, and its element count. Fields are omitted if they equal the node's. A deleted
 // entry stays until the whole node is removed. Entry offsets are valid until the next change.
 
-import type { ByteSpan } from '../../base/latin1.js';
+import type { ByteSpan } from '../../base/text/latin1.js';
 import { cellText, newSpan } from './cell.js';
 import { Listpack } from './listpack.js';
 import { addUint64, differenceTo, type StreamId, type Uint64 } from './stream-id.js';

@@ -3,7 +3,7 @@
 // string edited in place a RawString, and a mail body an ExternalString.
 
 import { assertNever } from '../../base/assert.js';
-import { integerLength } from '../../base/latin1.js';
+import { integerLength } from '../../base/text/latin1.js';
 import { ChunkedList } from './chunked-list.js';
 import type { ExternalString } from './external-string.js';
 import { FieldTable } from './field-table.js';

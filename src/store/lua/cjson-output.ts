@@ -1,6 +1,6 @@
 // Collects the bytes that cjson.encode produces, and escapes strings as lua-cjson does.
 
-import { putLatin1, STRING_BYTES_MAX } from '../../base/latin1.js';
+import { putLatin1, STRING_BYTES_MAX } from '../../base/text/latin1.js';
 
 const SHARED_BUFFER_BYTES = 64 * 1024;
 const QUOTE = 0x22;

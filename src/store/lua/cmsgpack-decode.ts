@@ -1,6 +1,6 @@
 // Decodes MessagePack to Lua values. Every length is checked against the input.
 
-import { putLatin1, viewOf } from '../../base/latin1.js';
+import { putLatin1, viewOf } from '../../base/text/latin1.js';
 import type { LuaVm } from './lua-vm.js';
 
 const FUEL_PER_VALUE = 10;

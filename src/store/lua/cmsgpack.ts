@@ -1,7 +1,7 @@
 // The Lua library `cmsgpack`, compatible with lua-cmsgpack 0.4.0 in Redis: MessagePack for nil,
 // booleans, numbers, strings and tables. Tables nested deeper than 16 levels are packed as nil.
 
-import { latin1, viewOf } from '../../base/latin1.js';
+import { latin1, viewOf } from '../../base/text/latin1.js';
 import { MessageReader } from './cmsgpack-decode.js';
 import type { Library } from './library.js';
 import { LUA_TBOOLEAN, LUA_TNIL, LUA_TNUMBER, LUA_TSTRING, LUA_TTABLE } from './lua-api.js';

@@ -4,7 +4,7 @@
 // process.
 
 import { AssertionError, assert } from '../../base/assert.js';
-import { UnreadableValueError } from '../../base/value-storage.js';
+import { UnreadableValueError } from '../base/value-storage.js';
 import { bit } from './bit.js';
 import { cjson } from './cjson.js';
 import { cmsgpack } from './cmsgpack.js';

@@ -11,7 +11,7 @@
 
 import { assert } from '../../base/assert.js';
 import { FULL_STRING_HASH_LEVEL } from '../../base/feature-levels.js';
-import { copyBytes, putLatin1 } from '../../base/latin1.js';
+import { copyBytes, putLatin1 } from '../../base/text/latin1.js';
 import { DEPTH_MAX, meterFuel, type StringHash } from './fuel-metering.js';
 import { type HostFunction, installHostFunctions } from './host-functions.js';
 import { ImageBuffers } from './image-buffers.js';

@@ -2,7 +2,7 @@
 // again and again, and V8 compares and hashes a string that it has seen before much faster.
 // A hit requires equal bytes, so the cache cannot change a result.
 
-import { latin1 } from '../../base/latin1.js';
+import { latin1 } from '../../base/text/latin1.js';
 
 const CACHE_SIZE = 256;
 const ENTRY_WORDS = 16;

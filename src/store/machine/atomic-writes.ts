@@ -2,7 +2,7 @@
 // it. This adds what lies outside the keys: other replicated state, messages and Redis replicas.
 
 import { ATOMIC_SCRIPTS_LEVEL } from '../../base/feature-levels.js';
-import { UnreadableValueError } from '../../base/value-storage.js';
+import { UnreadableValueError } from '../base/value-storage.js';
 import { StopReply } from '../commands/errors.js';
 import type { Command } from '../commands/spec.js';
 import type { Restorable, Savepoint } from '../keyspace/undo/savepoint.js';

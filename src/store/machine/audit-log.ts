@@ -5,7 +5,7 @@
 // so an entry in flight during an upgrade is not lost and redis-server can load the Raft log.
 
 import { AUDIT_LOG_LEVEL } from '../../base/feature-levels.js';
-import { AUDIT_KEY } from '../../base/key-declarations.js';
+import { AUDIT_KEY } from '../../base/protocol/key-declarations.js';
 import { DATABASE_COUNT, type Keyspace } from '../keyspace/keyspace.js';
 import { StreamValue } from '../keyspace/stream.js';
 import { formatId, ID_MAX, ID_MIN, isBefore, type StreamId } from '../keyspace/stream-id.js';

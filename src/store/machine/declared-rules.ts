@@ -11,8 +11,8 @@ import {
   isPrefixKind,
   type KeyDeclaration,
   type KeyProperty,
-} from '../../base/key-declarations.js';
-import { PrefixMap } from '../../base/prefix-map.js';
+} from '../../base/protocol/key-declarations.js';
+import { PrefixMap } from './prefix-map.js';
 
 /** Counted separately for queues, so that they leave room for a user's rate limits and secrets. */
 export const ROWS_PER_USER_MAX = 1000;

@@ -2,8 +2,8 @@
 
 import { AssertionError } from '../../base/assert.js';
 import { BASE_LEVEL } from '../../base/feature-levels.js';
-import { Rng } from '../../base/rng.js';
-import { UnreadableValueError } from '../../base/value-storage.js';
+import { Rng } from '../base/rng.js';
+import { UnreadableValueError } from '../base/value-storage.js';
 import { arityMatches } from '../commands/catalogue.js';
 import { wrongArity } from '../commands/errors.js';
 import { MemoryBudget } from '../commands/memory-budget.js';

@@ -3,7 +3,7 @@
 // the keys of programs up to 0.12.0, which declare nothing.
 
 import { KEY_RULES_LEVEL } from '../../base/feature-levels.js';
-import { isNamedProxyKey } from '../../base/queue-rules.js';
+import { isNamedProxyKey } from '../../base/protocol/queue-rules.js';
 import type { ScriptExemptions } from '../commands/scripting/script-run.js';
 import type { KeyRuleTable } from './key-rules.js';
 import { isLimitStep, isQueueScriptKey, wasNeverSuspended } from './replay/library-scripts.js';

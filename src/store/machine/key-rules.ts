@@ -1,17 +1,16 @@
-// The key rules: the properties that keys have by their prefix (base/key-declarations.ts). Operators
+// The key rules: the properties that keys have by their prefix (base/protocol/key-declarations.ts). Operators
 // set theirs with the settings cache-prefixes and kept-prefixes, and libraries declare their keys.
 //
 // The declarations are stored among the cluster settings, under a name that no setting has.
 // Snapshots, backups and other shards therefore carry the whole table.
 
-import { parseJson } from '../../base/json.js';
 import {
   type DeclaredKind,
   hasProperty,
   type KeyDeclaration,
   type KeyProperty,
-} from '../../base/key-declarations.js';
-import { PrefixMap } from '../../base/prefix-map.js';
+} from '../../base/protocol/key-declarations.js';
+import { parseJson } from '../../base/text/json.js';
 import { ErrorReply, OK, type Reply } from '../resp/reply.js';
 import {
   type DeclaredRow,
@@ -20,6 +19,7 @@ import {
   ROWS_PER_USER_MAX,
   rowsIn,
 } from './declared-rules.js';
+import { PrefixMap } from './prefix-map.js';
 
 /**
  * `cache` keys are evicted as the policy says. `counter` keys are evicted only while the policy

@@ -25,8 +25,8 @@ import {
   SHARED_BUDGET_LEVEL,
   WATCH_HISTORY_LIMIT_LEVEL,
 } from '../../base/feature-levels.js';
-import type { LogRecord, MemoryLimits, OriginRun } from '../../base/log-entry.js';
-import { type TermHistory, withTerm } from '../../base/term-history.js';
+import type { LogRecord, MemoryLimits, OriginRun } from '../base/log-entry.js';
+import { type TermHistory, withTerm } from '../base/term-history.js';
 import { arityMatches, type Catalogue } from '../commands/catalogue.js';
 import { execAbort, OUT_OF_MEMORY, StopReply, wrongArity } from '../commands/errors.js';
 import { EVICT, evict } from '../commands/eviction.js';

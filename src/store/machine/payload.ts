@@ -7,9 +7,9 @@
 //
 // A SELECT outside of a transaction only moves to the database of what follows. One inside was sent
 // by the client and has a reply. WATCH stands before a write whose run has a watchIndex, which is
-// always a transaction. How many writes there are is in the runs (base/log-entry.ts).
+// always a transaction. How many writes there are is in the runs (store/base/log-entry.ts).
 
-import type { WriteRun } from '../../base/log-entry.js';
+import type { WriteRun } from '../base/log-entry.js';
 import { DATABASE_COUNT } from '../keyspace/keyspace.js';
 import { CommandReader, encodeCommand, nextCommand } from '../resp/request.js';
 

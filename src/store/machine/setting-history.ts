@@ -5,8 +5,8 @@
 // The history is stored among the cluster settings, under names that no setting has. Snapshots,
 // backups and other shards therefore carry it, and shards of 0.12.0 keep it unchanged.
 
-import { parseJson } from '../../base/json.js';
-import { isCount } from '../../base/numbers.js';
+import { parseJson } from '../../base/text/json.js';
+import { isCount } from '../../base/text/numbers.js';
 import { clusterSettings, type SettingEdit } from '../settings/cluster-settings.js';
 
 /** A value that an edit has ordered, or null for a removal, and the revision of that edit. */

@@ -5,7 +5,7 @@
 //   SUBSCRIBERS [KIND NAME COUNT]...
 
 import { SCRIPT_SUBSCRIBERS_LEVEL } from '../../base/feature-levels.js';
-import { GlobIndex } from '../../base/glob-index.js';
+import { GlobIndex } from '../base/glob-index.js';
 import type { SubscriberKind, SubscriberView } from '../commands/spec.js';
 import { OK, type Reply } from '../resp/reply.js';
 import type { StatePart } from './parts.js';

@@ -1,6 +1,6 @@
 // Shard health metrics: CLUSTER INFO fields under redis_exporter's names, quorums and migrations.
 
-import { CONDITIONS, conditionNames } from '../../base/conditions.js';
+import { CONDITIONS, conditionNames } from '../../base/protocol/conditions.js';
 import {
   clusterInfo,
   isInClusterMode,

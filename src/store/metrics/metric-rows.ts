@@ -1,7 +1,7 @@
 // The metric definitions. Where Valkey dashboards have an equivalent metric, its name is used.
 
-import { CONFIG_GAUGES } from '../../base/config-status.js';
-import { SLOTS } from '../../base/key-slot.js';
+import { SLOTS } from '../../base/protocol/key-slot.js';
+import { CONFIG_GAUGES } from '../../base/reports/config-status.js';
 import type { Latencies } from '../replica/group.js';
 import { certificateDaysLeft } from '../server/info/process.js';
 import type { Server } from '../server/server.js';

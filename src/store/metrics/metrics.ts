@@ -5,7 +5,7 @@
 import { collectDefaultMetrics, Registry } from 'prom-client';
 import type { Logger } from '../../observe/logger.js';
 import { metricsText } from '../../observe/metrics-text.js';
-import { type HttpListener, type HttpResponse, listenHttp } from '../../platform/http.js';
+import { type HttpListener, type HttpResponse, listenHttp } from '../../platform/http/http.js';
 import { getRoute, healthRoutes, STORE_PROBES } from '../../service/endpoints.js';
 import { plainText } from '../../service/response.js';
 import { Router } from '../../service/router.js';

@@ -2,9 +2,9 @@
 // their sender. It closes connections that time out or send invalid frames, and limits the number
 // of pending handshakes.
 
-import type { Clock } from '../../platform/clock.js';
-import type { LinkProof } from '../../platform/member-net.js';
-import type { Connection, Listener } from '../../platform/net.js';
+import type { Connection, Listener } from '../../platform/network/net.js';
+import type { Clock } from '../../platform/time/clock.js';
+import type { LinkProof } from '../platform/members/member-net.js';
 import { isBlock } from './block-codec.js';
 import { BlockReader } from './block-reader.js';
 import { EntryBuffers } from './entry-buffers.js';

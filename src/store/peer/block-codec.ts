@@ -6,7 +6,7 @@
 //
 // A frame may span blocks. The frames inside keep their checksums, so blocks need none.
 
-import { inflateExactly } from '../../platform/deflate.js';
+import { inflateExactly } from '../platform/deflate.js';
 import { BODY_OFFSET, FrameKind, frameHead } from './frame.js';
 import type { MemberProfile } from './handshake.js';
 

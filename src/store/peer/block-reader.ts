@@ -2,9 +2,9 @@
 // inflate to megabytes. So each turn of the event loop inflates a limited amount, and the
 // connection is not read while blocks are waiting.
 
-import { RingBuffer } from '../../base/ring-buffer.js';
-import type { Clock } from '../../platform/clock.js';
-import type { Connection } from '../../platform/net.js';
+import { RingBuffer } from '../../base/collections/ring-buffer.js';
+import type { Connection } from '../../platform/network/net.js';
+import type { Clock } from '../../platform/time/clock.js';
 import { decodeBlock } from './block-codec.js';
 import type { EntryBuffers } from './entry-buffers.js';
 import { FRAME_BYTES_MAX, FrameDecoder } from './frame.js';

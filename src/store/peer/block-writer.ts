@@ -1,9 +1,9 @@
 // The sending side of a compressed link; see block-codec.ts. Small blocks are sent at once. Large
 // blocks are deflated in the thread pool, one at a time, and later frames wait behind them.
 
-import { RingBuffer } from '../../base/ring-buffer.js';
-import { deflateInPool, deflateNow } from '../../platform/deflate.js';
-import type { Connection } from '../../platform/net.js';
+import { RingBuffer } from '../../base/collections/ring-buffer.js';
+import type { Connection } from '../../platform/network/net.js';
+import { deflateInPool, deflateNow } from '../platform/deflate.js';
 import { BLOCK_BYTES_MAX, encodeDeflated, encodeStored } from './block-codec.js';
 
 /** Shorter blocks, such as heartbeats, would hardly shrink. */

@@ -3,7 +3,7 @@
 // the log time and the reference time that the log time follows. These three are Unix times in ms,
 // or -1 if unknown. The responder's saved clock lag may follow.
 
-import { type ClockLag, NO_CLOCK_LAG } from '../../base/clock-lag.js';
+import { type ClockLag, NO_CLOCK_LAG } from '../base/clock-lag.js';
 import { crcFrame, openCrcFrame } from './crc-frame.js';
 import { FrameKind } from './frame.js';
 

@@ -2,8 +2,8 @@
 // 65,536, and a wrong bit here could replace good data, refuse writes or remove the wrong member.
 
 import { assert } from '../../base/assert.js';
-import { parseJson } from '../../base/json.js';
-import { crc32 } from '../../platform/checksum.js';
+import { parseJson } from '../../base/text/json.js';
+import { crc32 } from '../../platform/crypto/checksum.js';
 import { FieldReader, FieldWriter } from './fields.js';
 import { BODY_OFFSET, type FrameKindCode, frameHead } from './frame.js';
 

@@ -2,10 +2,10 @@
 // capped exponential backoff. Frames are dropped while it is disconnected, which Raft tolerates.
 // keep-alive.ts detects dead `raft` connections.
 
-import { nextBackoffMs } from '../../base/backoff.js';
-import type { Clock, Timer } from '../../platform/clock.js';
-import type { LinkProof } from '../../platform/member-net.js';
-import type { Connection } from '../../platform/net.js';
+import { nextBackoffMs } from '../../base/async/backoff.js';
+import type { Connection } from '../../platform/network/net.js';
+import type { Clock, Timer } from '../../platform/time/clock.js';
+import type { LinkProof } from '../platform/members/member-net.js';
 import { isCompressed } from './block-codec.js';
 import { BlockWriter } from './block-writer.js';
 import { FrameDecoder, FrameKind } from './frame.js';

@@ -5,7 +5,7 @@
 // or after `holdUntil` and then `releaseThrough`. Any other buffer is garbage-collected.
 // Code that keeps an entry's bytes after the entry has left the log in memory must copy them.
 
-import { RingBuffer } from '../../base/ring-buffer.js';
+import { RingBuffer } from '../../base/collections/ring-buffer.js';
 
 const MB = 2 ** 20;
 /** Smaller buffers are not pooled, because malloc already reuses them. */

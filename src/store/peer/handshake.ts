@@ -2,7 +2,7 @@
 // acceptor answers with a welcome, or sends a refusal and closes. No other frame is read until
 // then. Bodies are JSON, and every field is validated.
 
-import { parseJson } from '../../base/json.js';
+import { parseJson } from '../../base/text/json.js';
 import { isTimeline, type Timeline } from '../raft/timeline.js';
 import type { Admission } from '../raft/types.js';
 import { FrameKind, type FrameKindCode, frameHead } from './frame.js';

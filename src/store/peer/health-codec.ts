@@ -1,7 +1,7 @@
 // The frame that reports a member's health: u8 zero, u32 flushMs, u8 failure and the names of all
 // conditions, separated by commas, with a CRC.
 
-import { type ConditionSet, conditionNames, conditionSet } from '../../base/conditions.js';
+import { type ConditionSet, conditionNames, conditionSet } from '../../base/protocol/conditions.js';
 import { CRC_BYTES, crcFrame, openCrcFrame } from './crc-frame.js';
 import { FrameKind } from './frame.js';
 

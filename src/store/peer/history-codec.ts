@@ -1,6 +1,6 @@
 // The frame in which a leader sends its term history: JSON, with a CRC.
 
-import { isTermHistory, type TermHistory } from '../../base/term-history.js';
+import { isTermHistory, type TermHistory } from '../base/term-history.js';
 import { crcJsonFrame, openCrcJson } from './crc-frame.js';
 import { FrameKind } from './frame.js';
 

@@ -4,7 +4,7 @@
 // connection is replaced after several intervals without a pong. A slow connection still gets pongs
 // and is kept.
 
-import type { Clock, Timer } from '../../platform/clock.js';
+import type { Clock, Timer } from '../../platform/time/clock.js';
 import { FrameKind, frameHead } from './frame.js';
 
 const PING_INTERVAL_MS = 500;

@@ -2,7 +2,7 @@
 // that it opens and receives on those that it accepts. Messages to an unreachable member are
 // dropped and reported.
 
-import type { Clock } from '../../platform/clock.js';
+import type { Clock } from '../../platform/time/clock.js';
 import type { MessageType } from '../raft/messages.js';
 import { type AcceptedLink, Acceptor } from './acceptor.js';
 import { type ControlFrame, decodeControlFrame } from './control-frames.js';

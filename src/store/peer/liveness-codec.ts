@@ -1,6 +1,6 @@
 // A liveness message (number term, with a CRC) says that the sender is alive and in this term; see
-// platform/liveness.ts. It uses a dedicated connection, whose key identifies the sender. An
-// extra byte says that the sender is running a script, or is blocked by its disk.
+// store/platform/members/liveness.ts. It uses a dedicated connection, whose key identifies the
+// sender. An extra byte says that the sender is running a script, or is blocked by its disk.
 
 import { crcFrame, openCrcFrame } from './crc-frame.js';
 import { FrameKind } from './frame.js';

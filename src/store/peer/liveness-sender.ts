@@ -1,8 +1,8 @@
-// Controls the liveness thread (platform/liveness.ts), which sends liveness messages while the main
+// Controls the liveness thread (store/platform/members/liveness.ts), which sends liveness messages while the main
 // thread is busy. The leader sends them to all members, and a follower to the leader. The thread
 // starts once the node has a peer.
 
-import type { LivenessThread } from '../../platform/liveness.js';
+import type { LivenessThread } from '../platform/members/liveness.js';
 import type { Dialer, PeerAddress } from './dialer.js';
 import { encodeDiskWait, encodeLiveness } from './liveness-codec.js';
 import type { PeerNet } from './peer-net.js';

@@ -1,7 +1,7 @@
 // Faults of other members that those members cannot report to `doctor` themselves, because they
 // hang, have exited, or run twice.
 
-import type { Clock } from '../../platform/clock.js';
+import type { Clock } from '../../platform/time/clock.js';
 import type { Dialer } from './dialer.js';
 import { type HandshakeRefusal, type Hello, refusalOf } from './handshake.js';
 import type { DiskFailure } from './health-codec.js';

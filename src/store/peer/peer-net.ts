@@ -3,14 +3,14 @@
 // looks for a match. A key comes with vouchers from the leaders that admitted it, for peers that do
 // not know the key yet.
 
-import { constantTimeEqual, hmac } from '../../platform/checksum.js';
+import { constantTimeEqual, hmac } from '../../platform/crypto/checksum.js';
 import {
   type CertificateExpiry,
   expiryOf,
   type LinkIdentity,
   type MemberKeys,
-} from '../../platform/member-keys.js';
-import type { LinkProof, MemberNet } from '../../platform/member-net.js';
+} from '../platform/members/member-keys.js';
+import type { LinkProof, MemberNet } from '../platform/members/member-net.js';
 import type { Voucher } from '../raft/types.js';
 
 export type LinkSide = 'dialer' | 'acceptor';

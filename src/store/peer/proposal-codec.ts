@@ -8,8 +8,8 @@
 //
 // A payload starts and ends in database 0, so payloads can be joined.
 
-import type { WriteRun } from '../../base/log-entry.js';
-import { crc32 } from '../../platform/checksum.js';
+import { crc32 } from '../../platform/crypto/checksum.js';
+import type { WriteRun } from '../base/log-entry.js';
 import { crcFrame, openCrcFrame } from './crc-frame.js';
 import { FieldReader, FieldWriter } from './fields.js';
 import { BODY_OFFSET, FrameKind, frameHead } from './frame.js';

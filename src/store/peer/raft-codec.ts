@@ -8,8 +8,8 @@
 // that are not committed.
 
 import { assert } from '../../base/assert.js';
-import type { LoggedRecord } from '../../base/log-entry.js';
-import { crc32Within } from '../../platform/checksum.js';
+import { crc32Within } from '../../platform/crypto/checksum.js';
+import type { LoggedRecord } from '../base/log-entry.js';
 import type {
   Append,
   Message,

@@ -1,8 +1,8 @@
 // Counts rejected peer connections and messages by cause, for metrics. Logs at most one line per
 // minute for each cause and source, and tracks a bounded number of sources.
 
-import { splitHostPort } from '../../base/host-port.js';
-import type { Clock } from '../../platform/clock.js';
+import { splitHostPort } from '../../base/addresses/host-port.js';
+import type { Clock } from '../../platform/time/clock.js';
 
 /**
  * Causes:

@@ -8,9 +8,9 @@
 // After a lost connection the sender starts again, and the receiver tells how much it already has
 // of the same snapshot.
 
-import { parseJson } from '../../base/json.js';
-import { isCount } from '../../base/numbers.js';
-import { crc32 } from '../../platform/checksum.js';
+import { parseJson } from '../../base/text/json.js';
+import { isCount } from '../../base/text/numbers.js';
+import { crc32 } from '../../platform/crypto/checksum.js';
 import { membershipFrom } from '../raft/membership-json.js';
 import type { SnapshotMeta } from '../raft/types.js';
 import { crcFrame, openCrcFrame } from './crc-frame.js';

@@ -3,8 +3,8 @@
 // is none. Methods must not be called from the callbacks.
 
 import { assert } from '../../base/assert.js';
-import type { Rng } from '../../base/rng.js';
-import type { TermHistory } from '../../base/term-history.js';
+import type { Rng } from '../base/rng.js';
+import type { TermHistory } from '../base/term-history.js';
 import { commitAnnounced, noteAwaited } from './announcements.js';
 import { compareHistory } from './divergence.js';
 import { campaign, onCandidateDurable, startElection } from './election.js';

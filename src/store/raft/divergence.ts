@@ -2,7 +2,7 @@
 // they have synced. A voter whose disk was rolled back cannot notice that, and may elect a stale
 // leader. The follower that notices may have the only copy of those entries, so it must not follow.
 
-import { type TermHistory, termStartAt } from '../../base/term-history.js';
+import { type TermHistory, termStartAt } from '../base/term-history.js';
 import type { Append } from './messages.js';
 import { forgetLeader } from './roles.js';
 import type { RaftState } from './state.js';

@@ -3,7 +3,7 @@
 // completion never marks entries as durable that have replaced the written ones.
 
 import { assert } from '../../base/assert.js';
-import { RingBuffer } from '../../base/ring-buffer.js';
+import { RingBuffer } from '../../base/collections/ring-buffer.js';
 import type { HardState } from './types.js';
 
 interface PendingDiskWrite {

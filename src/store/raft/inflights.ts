@@ -2,7 +2,7 @@
 // strictly ascend.
 
 import { assert } from '../../base/assert.js';
-import { RingBuffer } from '../../base/ring-buffer.js';
+import { RingBuffer } from '../../base/collections/ring-buffer.js';
 
 export class Inflights {
   readonly #messagesMax: number;

@@ -1,7 +1,7 @@
 // Parses a membership from the JSON of a config entry, a snapshot or a snapshot stream, checking
 // each field.
 
-import { isCount } from '../../base/numbers.js';
+import { isCount } from '../../base/text/numbers.js';
 import { DEFAULT_PRIORITY, withPlacement, withReplication } from './placement.js';
 import { isTimeline } from './timeline.js';
 import type { Membership, Roster, RosterMember, Voucher } from './types.js';

@@ -4,7 +4,7 @@
 // own or later heartbeats, so that an earlier response never confirms a later read. Other members
 // send the leader one request for all reads of a turn, and refuse them when the leader changes.
 
-import { RingBuffer } from '../../base/ring-buffer.js';
+import { RingBuffer } from '../../base/collections/ring-buffer.js';
 
 /** Limit for each queue; further reads are refused. */
 export const PENDING_READS_MAX = 65_536;

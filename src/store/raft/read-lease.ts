@@ -10,7 +10,7 @@
 // lease. So the driver reads the clock after messages have arrived, and after the reads it answers
 // were requested.
 
-import { RingBuffer } from '../../base/ring-buffer.js';
+import { RingBuffer } from '../../base/collections/ring-buffer.js';
 
 export interface LeaseConfig {
   /** Duration of a lease, from the start of its round; shorter than promiseMs. */

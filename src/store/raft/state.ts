@@ -1,7 +1,7 @@
 // The state of one Raft member, shared by the handlers of all roles. Only roles.ts changes role,
 // term, vote and leader.
 
-import type { Rng } from '../../base/rng.js';
+import type { Rng } from '../base/rng.js';
 import { Durability } from './durability.js';
 import { RaftLog } from './log.js';
 import { LogRuns } from './log-runs.js';

@@ -1,7 +1,7 @@
 // Types of the Raft core: log entries, hard state, membership, configuration and status. Indexes
 // and terms are safe integers, 0 for none. Node ids are strings such as "node-1".
 
-import type { EntryKind } from '../../base/log-entry.js';
+import type { EntryKind } from '../base/log-entry.js';
 import type { LeaseConfig } from './read-lease.js';
 import type { Timeline } from './timeline.js';
 

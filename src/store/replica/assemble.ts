@@ -1,13 +1,13 @@
 // Constructs the parts of one Raft group in dependency order and wires them together. A part
 // receives the group's infrastructure (group-context.ts), and everything else by name.
 
-import { CONDITION, type ConditionSet } from '../../base/conditions.js';
+import { CONDITION, type ConditionSet } from '../../base/protocol/conditions.js';
 import { formatEndpoint } from '../../config/endpoint.js';
-import { blockThread } from '../../platform/stop-thread.js';
 import { originName } from '../machine/origins.js';
 import type { MemberProfile } from '../peer/handshake.js';
 import type { MemberAddress, PeerLinks } from '../peer/links.js';
 import type { PeerNet } from '../peer/peer-net.js';
+import { blockThread } from '../platform/stop-thread.js';
 import type { Roster } from '../raft/types.js';
 import type { DiskSpace } from '../storage/disk-space.js';
 import { SEAL_FILE } from '../storage/stable-seal.js';

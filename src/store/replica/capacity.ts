@@ -2,7 +2,7 @@
 // connect, and the smallest capacity among the voters is the hard limit of the group.
 // The disk capacity, for external strings, sets the group's disk limit in the same way.
 
-import type { Disk } from '../../platform/disk.js';
+import type { Disk } from '../../platform/files/disk.js';
 import type { ProcessInfo } from '../../platform/process.js';
 import type { MemberProfile } from '../peer/handshake.js';
 import type { Config } from '../settings/load.js';

@@ -8,8 +8,8 @@
 // Clients compute absolute times (PEXPIREAT) by their own clocks. While the time of the log is far
 // from the clocks, `clocksAhead` says how far.
 
-import { type ClockLag, NO_CLOCK_LAG } from '../../base/clock-lag.js';
-import type { Clock } from '../../platform/clock.js';
+import type { Clock } from '../../platform/time/clock.js';
+import { type ClockLag, NO_CLOCK_LAG } from '../base/clock-lag.js';
 
 /** Smaller clock differences are corrected immediately, since clocks have 1 ms resolution. */
 const SLEW_THRESHOLD_MS = 5;

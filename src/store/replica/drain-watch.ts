@@ -1,7 +1,7 @@
 // Postpones reclaiming disk space while a backlog drains. A snapshot or a compaction would copy
 // data that is about to be deleted, and slow down the clients that delete it.
 
-import type { Clock } from '../../platform/clock.js';
+import type { Clock } from '../../platform/time/clock.js';
 
 /** The data is draining while it loses this share of its size within each interval. */
 const DRAIN_SHARE = 1 / 128;

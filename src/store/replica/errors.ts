@@ -1,8 +1,13 @@
 // Errors from the Raft group. UNKNOWN means that the command may or may not have been executed. All
 // other replies guarantee that it was not and never will be. Fatal errors are at the end.
 
-import { CONDITION, CONDITIONS, type ConditionSet, EFFECTS } from '../../base/conditions.js';
 import { OperationalError } from '../../base/errors.js';
+import {
+  CONDITION,
+  CONDITIONS,
+  type ConditionSet,
+  EFFECTS,
+} from '../../base/protocol/conditions.js';
 import { ErrorReply } from '../resp/reply.js';
 
 const CONDITION_REPLIES = new Map(

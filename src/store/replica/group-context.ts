@@ -1,14 +1,14 @@
 // Dependencies shared by the components of a Raft group, and by the code that starts it.
 
-import type { LoggedRecord } from '../../base/log-entry.js';
 import type { Logger } from '../../observe/logger.js';
-import type { Clock } from '../../platform/clock.js';
-import type { Disk } from '../../platform/disk.js';
-import type { Platform } from '../../platform/platform.js';
+import type { Disk } from '../../platform/files/disk.js';
+import type { Clock } from '../../platform/time/clock.js';
+import type { LoggedRecord } from '../base/log-entry.js';
 import type { Catalogue } from '../commands/catalogue.js';
 import type { Machine } from '../machine/machine.js';
 import type { PeerLinks } from '../peer/links.js';
 import type { PeerNet } from '../peer/peer-net.js';
+import type { Platform } from '../platform/platform.js';
 import type { RaftCore } from '../raft/core.js';
 import type { Config } from '../settings/load.js';
 import type { LogStore } from '../storage/log-store.js';

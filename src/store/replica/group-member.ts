@@ -3,15 +3,15 @@
 
 import { OperationalError } from '../../base/errors.js';
 import { FLOOR_LEVEL } from '../../base/feature-levels.js';
-import { MissingValueError } from '../../base/value-storage.js';
 import { formatEndpoint } from '../../config/endpoint.js';
-import { DiskError, isDiskFull } from '../../platform/disk-fault.js';
-import { listenOrExplain } from '../../platform/listen.js';
-import { waitUntil } from '../../platform/wait-until.js';
+import { DiskError, isDiskFull } from '../../platform/files/disk-fault.js';
+import { listenOrExplain } from '../../platform/network/listen.js';
+import { MissingValueError } from '../base/value-storage.js';
 import type { MemberIdentity } from '../peer/handshake.js';
 import type { DiskFailure } from '../peer/health-codec.js';
 import { PeerLinks } from '../peer/links.js';
 import { PeerNet } from '../peer/peer-net.js';
+import { waitUntil } from '../platform/wait-until.js';
 import { allMembers, membershipOf } from '../raft/membership.js';
 import { rosterMember } from '../raft/roster.js';
 import type { Config } from '../settings/load.js';

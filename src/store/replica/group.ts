@@ -1,11 +1,10 @@
 // The server's interface to the Raft group, implemented by server-port.ts. Callbacks run in call
 // order, and never synchronously.
 
-import type { ConditionSet, MemberCondition } from '../../base/conditions.js';
-import type { MemoryLimits } from '../../base/log-entry.js';
-import type { SetAsideLog } from '../../base/set-aside-log.js';
-import type { CertificateExpiry } from '../../platform/member-keys.js';
+import type { ConditionSet, MemberCondition } from '../../base/protocol/conditions.js';
+import type { SetAsideLog } from '../../base/reports/set-aside-log.js';
 import type { DataCopy, LogCopy } from '../backup/copy.js';
+import type { MemoryLimits } from '../base/log-entry.js';
 import type { Machine } from '../machine/machine.js';
 import type { WriteBytes } from '../machine/payload.js';
 import type { AdminOutcome } from '../peer/admin-codec.js';
@@ -13,6 +12,7 @@ import type { MemberProfile } from '../peer/handshake.js';
 import type { PeerFault } from '../peer/peer-faults.js';
 import type { RefusalCounts } from '../peer/refusals.js';
 import type { CountedSubscription, CountKind } from '../peer/subscribers-codec.js';
+import type { CertificateExpiry } from '../platform/members/member-keys.js';
 import type { LeaseStatus } from '../raft/types.js';
 import type { ErrorReply, Reply } from '../resp/reply.js';
 import type { LatencySummary } from '../storage/latency-window.js';

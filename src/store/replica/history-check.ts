@@ -2,7 +2,7 @@
 // Appends reveal a leader that lacks such entries only while both logs still contain the point
 // where they diverge (raft/divergence.ts). Later, a snapshot would replace the only intact copy.
 
-import { type TermHistory, withTerm } from '../../base/term-history.js';
+import { type TermHistory, withTerm } from '../base/term-history.js';
 import { encodeTermHistory } from '../peer/history-codec.js';
 import type { GroupContext } from './group-context.js';
 

@@ -5,10 +5,10 @@
 // After a process pause or a leaderless period, the lag is unknown. Writes are then held until a
 // probe completes, because a forwarded write can only be answered once this member has applied it.
 
-import { BEHIND_MS } from '../../base/conditions.js';
-import type { LoggedRecord } from '../../base/log-entry.js';
+import { BEHIND_MS } from '../../base/protocol/conditions.js';
 import type { Logger } from '../../observe/logger.js';
-import type { Clock } from '../../platform/clock.js';
+import type { Clock } from '../../platform/time/clock.js';
+import type { LoggedRecord } from '../base/log-entry.js';
 import type { Machine } from '../machine/machine.js';
 import type { RaftCore } from '../raft/core.js';
 

@@ -2,8 +2,8 @@
 // reports these values. Commands that need more wait (server/connection/dispatch/loading.ts).
 
 import { AssertionError } from '../../base/assert.js';
-import { CONDITION } from '../../base/conditions.js';
-import type { Clock } from '../../platform/clock.js';
+import { CONDITION } from '../../base/protocol/conditions.js';
+import type { Clock } from '../../platform/time/clock.js';
 import type { Catalogue } from '../commands/catalogue.js';
 import { Machine } from '../machine/machine.js';
 import { PeerRefusals } from '../peer/refusals.js';

@@ -8,8 +8,8 @@
 //   cloud volumes limit their writes per second.
 
 import { assert } from '../../base/assert.js';
-import { RingBuffer } from '../../base/ring-buffer.js';
-import type { Timer } from '../../platform/clock.js';
+import { RingBuffer } from '../../base/collections/ring-buffer.js';
+import type { Timer } from '../../platform/time/clock.js';
 import { ENTRY_OVERHEAD_BYTES } from '../storage/log-tail.js';
 import { Gathering } from './gathering.js';
 import type { GroupContext } from './group-context.js';

@@ -1,9 +1,9 @@
 // Handles what arrives over the links to other members. A node listens before it runs a group, so
 // that a member can contact it (boot/contact.ts) or a cluster can ask it to join.
 
-import { standingOf } from '../../base/conditions.js';
+import { isLoopback, splitHostPort } from '../../base/addresses/host-port.js';
 import { FLOOR_LEVEL } from '../../base/feature-levels.js';
-import { isLoopback, splitHostPort } from '../../base/host-port.js';
+import { standingOf } from '../../base/protocol/conditions.js';
 import type { Logger } from '../../observe/logger.js';
 import type { AcceptedLink } from '../peer/acceptor.js';
 import type { ControlFrame } from '../peer/control-frames.js';

@@ -6,8 +6,8 @@
 // speculatively, and their results are used if the answer confirms them.
 
 import { assert } from '../../base/assert.js';
-import { nextBackoffMs } from '../../base/backoff.js';
-import { RingBuffer } from '../../base/ring-buffer.js';
+import { nextBackoffMs } from '../../base/async/backoff.js';
+import { RingBuffer } from '../../base/collections/ring-buffer.js';
 import type { ErrorReply } from '../resp/reply.js';
 import { READ_TIMEOUT } from './errors.js';
 import type { PendingRead } from './group.js';

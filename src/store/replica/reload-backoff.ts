@@ -4,9 +4,9 @@
 // A member reloads when an entry reads a dropped value. While values are still missing, it stops
 // before that entry, and waits in quarantine for the leader's snapshot.
 
-import { nextBackoffMs } from '../../base/backoff.js';
-import type { Clock } from '../../platform/clock.js';
-import { pause } from '../../platform/deadline.js';
+import { nextBackoffMs } from '../../base/async/backoff.js';
+import type { Clock } from '../../platform/time/clock.js';
+import { pause } from '../../platform/time/deadline.js';
 
 const DELAY_MS_MIN = 2000;
 const DELAY_MS_MAX = 300_000;

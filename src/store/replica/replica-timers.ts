@@ -9,7 +9,7 @@
 // Code must not rely on the next turn coming soon. It either calls `schedule()`, or adds a
 // condition to `#isQuiet` in replica.ts.
 
-import type { Clock, Timer } from '../../platform/clock.js';
+import type { Clock, Timer } from '../../platform/time/clock.js';
 
 export interface ReplicaTimersParts {
   readonly clock: Pick<Clock, 'now' | 'monotonic' | 'after' | 'every'>;

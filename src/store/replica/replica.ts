@@ -6,9 +6,9 @@
 // wait for are sent between turns.
 
 import { assert } from '../../base/assert.js';
-import type { LoggedRecord } from '../../base/log-entry.js';
 import type { Logger } from '../../observe/logger.js';
-import type { Clock } from '../../platform/clock.js';
+import type { Clock } from '../../platform/time/clock.js';
+import type { LoggedRecord } from '../base/log-entry.js';
 import type { Machine } from '../machine/machine.js';
 import type { PeerLinks } from '../peer/links.js';
 import type { RaftCore } from '../raft/core.js';

@@ -2,7 +2,7 @@
 // the segment, which is slower but just as safe.
 
 import { FLOOR_LEVEL } from '../../base/feature-levels.js';
-import { DiskError } from '../../platform/disk-fault.js';
+import { DiskError } from '../../platform/files/disk-fault.js';
 import type { GroupContext } from './group-context.js';
 
 export interface RingActivationParts

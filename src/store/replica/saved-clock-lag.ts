@@ -3,7 +3,7 @@
 // and keys would expire early by that much. Members tell each other their values, because the new
 // leader may have been down when the lag arose or ended.
 
-import type { ClockLag } from '../../base/clock-lag.js';
+import type { ClockLag } from '../base/clock-lag.js';
 
 export interface SavedClockLagParts {
   /** The value that the last run saved. */

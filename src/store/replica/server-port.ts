@@ -8,9 +8,9 @@ import {
   REFUSES_DATA,
   REFUSES_READ_INDEX,
   REFUSES_WRITES,
-} from '../../base/conditions.js';
-import { waitUntil } from '../../platform/wait-until.js';
+} from '../../base/protocol/conditions.js';
 import type { Machine } from '../machine/machine.js';
+import { waitUntil } from '../platform/wait-until.js';
 import type { RaftStatus } from '../raft/types.js';
 import type { ErrorReply } from '../resp/reply.js';
 import type { GroupParts } from './assemble.js';

@@ -4,7 +4,7 @@
 //
 // Heartbeats would not prove this: they may come late, or from a leader that was deposed.
 
-import type { Clock } from '../../platform/clock.js';
+import type { Clock } from '../../platform/time/clock.js';
 
 export interface StalenessParts {
   readonly core: { readonly leader: string; readIndex(id: number): void };

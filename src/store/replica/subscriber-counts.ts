@@ -2,8 +2,8 @@
 // all its counts on a new link, and then only changes. The messages themselves travel through the
 // log. The keys that blocked clients wait for are tracked in the same way.
 
-import { GlobIndex } from '../../base/glob-index.js';
-import type { LoggedRecord } from '../../base/log-entry.js';
+import { GlobIndex } from '../base/glob-index.js';
+import type { LoggedRecord } from '../base/log-entry.js';
 import type { PeerLinks } from '../peer/links.js';
 import {
   type CountedSubscription,

@@ -1,7 +1,7 @@
 // Background work on the value file: retries failed writes, returns unused space, and recovers the
 // values that were dropped on a full disk (keyspace/external-values.ts).
 
-import { pause } from '../../platform/deadline.js';
+import { pause } from '../../platform/time/deadline.js';
 import type { ExternalValues } from '../keyspace/external-values.js';
 import type { DiskSpace } from '../storage/disk-space.js';
 import type { ValueFile } from '../storage/value-file.js';

@@ -2,9 +2,9 @@
 // members probe each other continuously, so a new leader already has measurements. Each measurement
 // stays valid until it is replaced.
 
-import type { LoggedRecord } from '../../base/log-entry.js';
 import type { Logger } from '../../observe/logger.js';
-import type { Clock } from '../../platform/clock.js';
+import type { Clock } from '../../platform/time/clock.js';
+import type { LoggedRecord } from '../base/log-entry.js';
 import type { Machine } from '../machine/machine.js';
 import { type ClockAnswer, encodeClockAnswer, encodeClockProbe } from '../peer/clock-codec.js';
 import type { PeerLinks } from '../peer/links.js';

@@ -5,8 +5,8 @@
 // change. An incomplete command uses memory in proportion to the bytes received, not the declared
 // length. The parser stops at the first error, and never throws on bad input.
 
-import { latin1 } from '../../base/latin1.js';
-import { splitQuoted } from '../../base/quoted-words.js';
+import { latin1 } from '../../base/text/latin1.js';
+import { splitQuoted } from '../../base/text/quoted-words.js';
 import { DEFAULT_LIMITS, type RequestLimits } from './limits.js';
 import { encodeCommand } from './request.js';
 import { WaitingInput } from './waiting-input.js';

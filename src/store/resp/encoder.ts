@@ -2,8 +2,8 @@
 // a latin1 string: the caller joins the replies of a turn and writes them to the socket at once.
 // Throws only a RangeError, when the text would exceed V8's longest string.
 
-import { type ByteSpan, STRING_BYTES_MAX } from '../../base/latin1.js';
-import { formatDouble } from '../../base/numbers.js';
+import { type ByteSpan, STRING_BYTES_MAX } from '../../base/text/latin1.js';
+import { formatDouble } from '../../base/text/numbers.js';
 import {
   AttributedReply,
   BigNumberReply,

@@ -10,7 +10,7 @@
 //
 // A reply never changes: many are shared constants. Only an EncodedList is used up by sending it.
 
-import type { ByteSpan } from '../../base/latin1.js';
+import type { ByteSpan } from '../../base/text/latin1.js';
 import { NIL_BULK, WireBuffer } from './wire-buffer.js';
 
 /** Replies from this size on are sent in parts, instead of being joined into one string. */

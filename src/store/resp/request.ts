@@ -2,7 +2,7 @@
 // they were logged, so invalid bytes mean undetected corruption and fail an assertion.
 
 import { assert } from '../../base/assert.js';
-import { latin1, putLatin1 } from '../../base/latin1.js';
+import { latin1, putLatin1 } from '../../base/text/latin1.js';
 
 /** One command of a payload. */
 export interface RequestView {

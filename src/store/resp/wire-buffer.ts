@@ -2,7 +2,7 @@
 // so a reply of ordinary size allocates nothing but its final string. An instance that starts to
 // write first saves the bytes of the previous one, so instances can be nested or interleaved.
 
-import { type ByteSpan, copyBytes, putInteger, putLatin1, viewOf } from '../../base/latin1.js';
+import { type ByteSpan, copyBytes, putInteger, putLatin1, viewOf } from '../../base/text/latin1.js';
 
 export const WIRE_CHUNK_BYTES = 64 * 1024;
 /** A longer string becomes a chunk of its own. */

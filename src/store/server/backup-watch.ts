@@ -1,7 +1,7 @@
 // Checks that the scheduled backups are still restorable. Archiving only adds files, so it does not
 // notice when the target is emptied, replaced or damaged.
 
-import type { Clock } from '../../platform/clock.js';
+import type { Clock } from '../../platform/time/clock.js';
 import { inspectBackup, listBackups } from '../backup/catalogue.js';
 import { planRestore } from '../backup/restorable.js';
 import type { BackupTarget } from '../backup/target.js';

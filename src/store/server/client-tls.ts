@@ -4,8 +4,8 @@
 import { OperationalError } from '../../base/errors.js';
 import type { Setting } from '../../config/setting.js';
 import type { Logger } from '../../observe/logger.js';
-import type { Connection, ListenAt, Listener, Socket } from '../../platform/net.js';
-import { openTls, TlsPort } from '../../platform/tls-port.js';
+import type { Connection, ListenAt, Listener, Socket } from '../../platform/network/net.js';
+import { openTls, TlsPort } from '../platform/connections/tls-port.js';
 import { type AtlasValues, atlasSettings } from '../settings/atlas-settings.js';
 import { gatewayCaProblem, httpClientCertificates, tlsFilesOf } from '../settings/client-ports.js';
 import type { Server } from './server.js';

@@ -1,6 +1,6 @@
 // One client connection, as commands and features see it; connection/session.ts implements it.
 
-import type { Connection } from '../../platform/net.js';
+import type { Connection } from '../../platform/network/net.js';
 import type { User } from '../machine/acl/users.js';
 import type { ReadObserver } from '../machine/machine.js';
 import type { Reply } from '../resp/reply.js';

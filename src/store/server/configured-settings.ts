@@ -9,10 +9,10 @@
 // A node without a record may be joining with an outdated file. It writes its settings only if the
 // cluster is its own, and its password only if the cluster never had one.
 
-import { nextBackoffMs } from '../../base/backoff.js';
+import { nextBackoffMs } from '../../base/async/backoff.js';
 import { FLOOR_LEVEL, SETTING_EDITS_LEVEL } from '../../base/feature-levels.js';
 import type { Logger } from '../../observe/logger.js';
-import type { Disk } from '../../platform/disk.js';
+import type { Disk } from '../../platform/files/disk.js';
 import { NODE, UNLESS_PASSWORD_KNOWN, UNLESS_PASSWORD_SET } from '../machine/acl/users.js';
 import { ErrorReply, type Reply } from '../resp/reply.js';
 import {

@@ -1,9 +1,9 @@
-// HELLO 2 CHALLENGE: proves the discovery secret to a client (platform/discovery-proof.ts). It is
+// HELLO 2 CHALLENGE: proves the discovery secret to a client (platform/crypto/discovery-proof.ts). It is
 // an option of HELLO because a new command would need a feature level, which a node does not know
 // while it is loading or has no leader.
 
-import { REPLY_PHRASES } from '../../base/error-replies.js';
-import { answerChallenge } from '../../platform/discovery-proof.js';
+import { REPLY_PHRASES } from '../../base/protocol/error-replies.js';
+import { answerChallenge } from '../../platform/crypto/discovery-proof.js';
 import { ErrorReply, type Reply, SimpleString } from '../resp/reply.js';
 import type { Client } from './client.js';
 import type { Server } from './server.js';

@@ -1,7 +1,7 @@
 // The reasons for which a command waits before it is dispatched. The gates are independent: opening
 // one never opens another. A connection that a gate releases passes all gates again.
 
-import type { Clock, Timer } from '../../platform/clock.js';
+import type { Clock, Timer } from '../../platform/time/clock.js';
 import { SAMPLE_INTERVAL_MS } from './monitoring/instruments.js';
 
 export type GateName =

@@ -5,12 +5,12 @@
 // rules. Each member that applies the new level does it instead, so that no failure stops it. Until
 // then, machine/replay/protected-keys.ts protects the keys.
 
-import type { KeyDeclaration } from '../../base/key-declarations.js';
+import type { KeyDeclaration } from '../../base/protocol/key-declarations.js';
 import type { Logger } from '../../observe/logger.js';
-import { Pacer } from '../../platform/pacer.js';
 import { ROWS_PER_USER_MAX } from '../machine/declared-rules.js';
 import { DECLARED_NAME_BYTES_MAX, declareCommand, TOO_MANY_ROWS } from '../machine/key-rules.js';
 import { ProtectedKeys } from '../machine/replay/protected-keys.js';
+import { Pacer } from '../platform/pacer.js';
 import { ErrorReply } from '../resp/reply.js';
 import type { Server } from './server.js';
 import { writeOwnChange } from './sharding/forwarding.js';

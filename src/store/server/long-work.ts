@@ -1,7 +1,7 @@
 // Spreads long per-client tasks, such as removing a million subscriptions, over many event-loop
 // turns so that other clients are served in between. Short tasks complete synchronously.
 
-import type { Clock } from '../../platform/clock.js';
+import type { Clock } from '../../platform/time/clock.js';
 import type { Reply } from '../resp/reply.js';
 import type { Client } from './client.js';
 import { DEFERRED, type ServerResult } from './command.js';

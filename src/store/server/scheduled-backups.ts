@@ -7,8 +7,8 @@
 
 import { OperationalError, reasonOf } from '../../base/errors.js';
 import type { Logger } from '../../observe/logger.js';
-import { pause, settledWithin } from '../../platform/deadline.js';
-import type { Entropy } from '../../platform/entropy.js';
+import type { Entropy } from '../../platform/crypto/entropy.js';
+import { pause, settledWithin } from '../../platform/time/deadline.js';
 import { abortStaleUploads, isAbandoned } from '../backup/abandoned.js';
 import { listBackups, type StoredBackup } from '../backup/catalogue.js';
 import type { LogCopy } from '../backup/copy.js';

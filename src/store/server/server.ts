@@ -1,7 +1,7 @@
 // The state shared by all client connections, implemented by connection/resp-server.ts. Features
 // register here, so that connection/ does not depend on them.
 
-import type { Clock } from '../../platform/clock.js';
+import type { Clock } from '../../platform/time/clock.js';
 import type { Catalogue } from '../commands/catalogue.js';
 import type { Command } from '../commands/spec.js';
 import type { Group } from '../replica/group.js';

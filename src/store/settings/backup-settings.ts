@@ -1,6 +1,6 @@
 // Settings of helios-atlasd for backups on a schedule; part of atlas-settings.ts.
 
-import { locationProblem } from '../../base/backup-location.js';
+import { locationProblem } from '../../base/addresses/backup-location.js';
 import { ageRecipient } from '../../config/age-recipient.js';
 import { boolean, choice, duration, integer, text, words } from '../../config/kinds.js';
 import { setting } from '../../config/setting.js';

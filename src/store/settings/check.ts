@@ -4,7 +4,7 @@ import { OperationalError } from '../../base/errors.js';
 import { type Endpoint, formatEndpoint, isWildcard } from '../../config/endpoint.js';
 import type { Setting } from '../../config/setting.js';
 import type { Loaded, Rule } from '../../config/sources.js';
-import { DISCOVERY_SECRET_LENGTH_MIN } from '../../platform/discovery-proof.js';
+import { DISCOVERY_SECRET_LENGTH_MIN } from '../../platform/crypto/discovery-proof.js';
 import { type AtlasSettings, type AtlasValues, atlasSettings } from './atlas-settings.js';
 import { TLS_RULES } from './client-ports.js';
 

@@ -4,7 +4,7 @@
 import { OperationalError } from '../../base/errors.js';
 import { type Endpoint, formatEndpoint, isLoopback, isWildcard } from '../../config/endpoint.js';
 import type { Loaded, Rule } from '../../config/sources.js';
-import { openTls, type TlsFiles } from '../../platform/tls-port.js';
+import { openTls, type TlsFiles } from '../platform/connections/tls-port.js';
 import type { AtlasSettings, AtlasValues } from './atlas-settings.js';
 
 type LoadedSettings = Loaded<AtlasSettings>;

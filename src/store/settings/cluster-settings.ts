@@ -2,8 +2,8 @@
 // through the log, and so does an edit of a member's configuration (server/configured-settings.ts).
 
 import { BASE_LEVEL } from '../../base/feature-levels.js';
-import { parseJson } from '../../base/json.js';
-import { isCount } from '../../base/numbers.js';
+import { parseJson } from '../../base/text/json.js';
+import { isCount } from '../../base/text/numbers.js';
 import { InvalidValue } from '../../config/problem.js';
 import { namesOf, type Setting } from '../../config/setting.js';
 import { ATLASD, type AtlasSettings, atlasSettings } from './atlas-settings.js';

@@ -2,7 +2,7 @@
 
 import { boolean, list, password, text } from '../../config/kinds.js';
 import { setting } from '../../config/setting.js';
-import { DISCOVERY_NAME } from '../../platform/discovery-proof.js';
+import { DISCOVERY_NAME } from '../../platform/crypto/discovery-proof.js';
 
 export const discoverySettings = {
   discoveryMdns: setting(

@@ -2,7 +2,7 @@
 
 import { type Endpoint, isLoopback, isWildcard, parseHost } from '../../config/endpoint.js';
 import { InvalidValue, type Problems, quoted } from '../../config/problem.js';
-import { type Directive, textOfBytes } from '../../platform/redis-conf-file.js';
+import { type Directive, textOfBytes } from '../platform/redis-conf-file.js';
 
 export interface BindAddress {
   /** Empty for all interfaces. */

@@ -1,6 +1,6 @@
 // Value types specific to Redis parameters. They always use CONFIG SET syntax.
 
-import { parseSize } from '../../base/size.js';
+import { parseSize } from '../../base/text/size.js';
 import { type Kind, kind } from '../../config/kinds.js';
 import { InvalidValue } from '../../config/problem.js';
 

@@ -3,7 +3,7 @@
 // else.
 
 import { basename, resolve } from 'node:path';
-import { didYouMean } from '../../base/suggest.js';
+import { didYouMean } from '../../base/text/suggest.js';
 import { type Endpoint, isWildcard, parseEndpoint } from '../../config/endpoint.js';
 import { parseBoolean } from '../../config/kinds.js';
 import { InvalidValue } from '../../config/problem.js';
@@ -14,7 +14,7 @@ import {
   type Directive,
   RedisConfReader,
   textOfBytes,
-} from '../../platform/redis-conf-file.js';
+} from '../platform/redis-conf-file.js';
 import { ATLASD, type AtlasSettings, atlasSettings } from './atlas-settings.js';
 import { announcedAddress, type BindAddress, parseBind } from './redis-addresses.js';
 import { type RedisCommandLine, STRUCTURAL } from './redis-command-line.js';

@@ -1,7 +1,7 @@
 // The ACL users that `user` directives and an ACL file define.
 
-import { sha256 } from '../../platform/checksum.js';
-import type { Directive, ReportProblem } from '../../platform/redis-conf-file.js';
+import { sha256 } from '../../platform/crypto/checksum.js';
+import type { Directive, ReportProblem } from '../platform/redis-conf-file.js';
 
 export interface ConfiguredUser {
   readonly name: string;

@@ -4,7 +4,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import { SETTING_EDITS_LEVEL } from '../../base/feature-levels.js';
 import { namesOf, type Setting } from '../../config/setting.js';
-import type { CertificateFiles } from '../../platform/credential-files.js';
+import type { CertificateFiles } from '../../platform/network/credential-files.js';
 import { type AtlasValues, atlasSettings } from './atlas-settings.js';
 import { tlsFilesOf, usesTls } from './client-ports.js';
 import { isClusterSetting } from './cluster-settings.js';

@@ -4,7 +4,7 @@
 // yes). Any other format error is E_AOF with its offset.
 
 import { OperationalError } from '../../base/errors.js';
-import { type DiskFile, readBytes } from '../../platform/disk.js';
+import { type DiskFile, readBytes } from '../../platform/files/disk.js';
 
 const CHUNK_BYTES = 1024 * 1024;
 const ARGUMENTS_MAX = 1024 * 1024;

@@ -3,8 +3,8 @@
 
 import { basename, dirname, resolve } from 'node:path';
 import { OperationalError } from '../../base/errors.js';
-import { type Disk, readStart } from '../../platform/disk.js';
-import { DiskError } from '../../platform/disk-fault.js';
+import { type Disk, readStart } from '../../platform/files/disk.js';
+import { DiskError } from '../../platform/files/disk-fault.js';
 import {
   type ForeignData,
   findRedisFiles,

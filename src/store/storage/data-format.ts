@@ -4,7 +4,7 @@
 // whole log. No checksum covers their version numbers, so a number that differs is damage.
 
 import { OperationalError } from '../../base/errors.js';
-import { type Disk, readStart } from '../../platform/disk.js';
+import { type Disk, readStart } from '../../platform/files/disk.js';
 import { seqOfIncr } from './manifest.js';
 
 /** Increase it whenever an older program would misread the new format. stable-state.ts uses 5. */

@@ -4,8 +4,8 @@
 
 import { resolve } from 'node:path';
 import { OperationalError } from '../../base/errors.js';
-import type { SetAsideLog } from '../../base/set-aside-log.js';
-import type { Disk } from '../../platform/disk.js';
+import type { SetAsideLog } from '../../base/reports/set-aside-log.js';
+import type { Disk } from '../../platform/files/disk.js';
 import { findBackup } from './backup.js';
 import { DUMP_NAME, isOwnDump } from './dump-file.js';
 import { AOF_DIRECTORY, isTemporary, MANIFEST_NAME, seqOfIncr } from './manifest.js';

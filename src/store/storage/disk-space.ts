@@ -5,9 +5,9 @@
 // Invariants: only a write that is known to have failed is retried (isDiskFull), never a sync; the
 // reserve is created again as soon as there is space for it.
 
-import type { Clock, Timer } from '../../platform/clock.js';
-import { appendTo, type Disk } from '../../platform/disk.js';
-import { isDiskFull } from '../../platform/disk-fault.js';
+import { appendTo, type Disk } from '../../platform/files/disk.js';
+import { isDiskFull } from '../../platform/files/disk-fault.js';
+import type { Clock, Timer } from '../../platform/time/clock.js';
 
 /** Retries writes that failed because the disk was full. */
 export interface DiskFullRetrier {

@@ -1,6 +1,6 @@
 // Hard-links the newest snapshot as dump.rdb, where Redis backup scripts expect it.
 
-import type { Disk } from '../../platform/disk.js';
+import type { Disk } from '../../platform/files/disk.js';
 import { isOwnBase } from './foreign-files.js';
 
 export const DUMP_NAME = 'dump.rdb';

@@ -4,8 +4,8 @@
 // log of an older format is replaced in the same way.
 
 import { OperationalError } from '../../base/errors.js';
-import type { LoggedRecord } from '../../base/log-entry.js';
-import { appendTo, type Disk, syncFile } from '../../platform/disk.js';
+import { appendTo, type Disk, syncFile } from '../../platform/files/disk.js';
+import type { LoggedRecord } from '../base/log-entry.js';
 import type { Keyspace } from '../keyspace/keyspace.js';
 import { type CommandSink, replayAof } from './aof-reader.js';
 import { oldestFormatIn } from './data-format.js';

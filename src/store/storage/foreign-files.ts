@@ -3,7 +3,7 @@
 
 import { basename } from 'node:path';
 import { OperationalError } from '../../base/errors.js';
-import { type Disk, readStart } from '../../platform/disk.js';
+import { type Disk, readStart } from '../../platform/files/disk.js';
 import { formatOfSegment } from './data-format.js';
 import { AOF_DIRECTORY, MANIFEST_NAME, parseManifest } from './manifest.js';
 import { isRdb, readAux } from './rdb/aux-fields.js';

@@ -7,7 +7,7 @@
 //   stable     HELIOS-STABLE/2, whose membership is a list `id=host:port,...` (stable-state.ts)
 
 import { BASE_LEVEL } from '../../base/feature-levels.js';
-import type { LoggedRecord, LogRecord } from '../../base/log-entry.js';
+import type { LoggedRecord, LogRecord } from '../base/log-entry.js';
 import type { AuxFields } from './rdb/format.js';
 import { encodeRecord } from './record.js';
 

@@ -4,8 +4,8 @@
 // (see doc/log_format.md and doc/table_format.md of LevelDB). LevelDB checks its write-ahead logs
 // itself and drops damaged records; the stable store detects that by its counter.
 
-import { crc32c } from '../../platform/checksum.js';
-import type { Disk } from '../../platform/disk.js';
+import { crc32c } from '../../platform/crypto/checksum.js';
+import type { Disk } from '../../platform/files/disk.js';
 
 /** Log format: blocks of this size. No record crosses a block; each has a 7-byte header. */
 const BLOCK_BYTES = 32_768;

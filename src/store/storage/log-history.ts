@@ -4,9 +4,9 @@
 // error about a missing or damaged file the reader cannot be used again.
 
 import { OperationalError } from '../../base/errors.js';
-import type { LoggedRecord } from '../../base/log-entry.js';
-import { type Disk, type DiskFile, readBytes } from '../../platform/disk.js';
-import type { Pacer } from '../../platform/pacer.js';
+import { type Disk, type DiskFile, readBytes } from '../../platform/files/disk.js';
+import type { LoggedRecord } from '../base/log-entry.js';
+import type { Pacer } from '../platform/pacer.js';
 import { decodeRecord } from './record.js';
 import { readWindow, SEGMENT_WINDOW_BYTES } from './segment-window.js';
 

@@ -5,7 +5,7 @@
 // refused unchanged.
 
 import { OperationalError } from '../../base/errors.js';
-import { type Disk, type DiskFile, syncFile } from '../../platform/disk.js';
+import { type Disk, type DiskFile, syncFile } from '../../platform/files/disk.js';
 import { FAIL_AT_ONCE } from './disk-space.js';
 import { findForeignData, installStagedLog } from './foreign-data.js';
 import {

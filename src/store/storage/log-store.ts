@@ -9,9 +9,9 @@
 // and the log is compacted only once the snapshot that replaces it is durable.
 
 import { assert } from '../../base/assert.js';
-import type { Clock } from '../../platform/clock.js';
-import { appendTo, type Disk, type DiskFile, syncFile } from '../../platform/disk.js';
-import { isDiskFull } from '../../platform/disk-fault.js';
+import { appendTo, type Disk, type DiskFile, syncFile } from '../../platform/files/disk.js';
+import { isDiskFull } from '../../platform/files/disk-fault.js';
+import type { Clock } from '../../platform/time/clock.js';
 import { type DiskFullRetrier, FAIL_AT_ONCE } from './disk-space.js';
 import type { LatencySummary } from './latency-window.js';
 import type { HistoryFile } from './log-history.js';

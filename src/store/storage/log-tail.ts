@@ -2,7 +2,7 @@
 // only their positions are kept, so that read-log.ts can stream them from disk afterwards.
 // Invariant: the last record and every record that may be uncommitted stay in memory.
 
-import type { LoggedRecord } from '../../base/log-entry.js';
+import type { LoggedRecord } from '../base/log-entry.js';
 
 /** Default limit for the memory of entries that are committed but not applied. */
 export const UNAPPLIED_BYTES_MAX = 64 * 2 ** 20;

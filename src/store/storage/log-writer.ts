@@ -6,9 +6,9 @@
 // truncated and retried (disk-space.ts), and later ones wait.
 
 import { assert } from '../../base/assert.js';
-import type { Clock, Timer } from '../../platform/clock.js';
-import { appendTo, type DiskFile } from '../../platform/disk.js';
-import { isDiskFull } from '../../platform/disk-fault.js';
+import { appendTo, type DiskFile } from '../../platform/files/disk.js';
+import { isDiskFull } from '../../platform/files/disk-fault.js';
+import type { Clock, Timer } from '../../platform/time/clock.js';
 import { type DiskFullRetrier, FAIL_AT_ONCE } from './disk-space.js';
 import { type LatencySummary, LatencyWindow } from './latency-window.js';
 import { piecesOf } from './pieces.js';

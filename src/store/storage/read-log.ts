@@ -3,8 +3,8 @@
 // memory (log-tail.ts); earlier records are streamed from disk during replay.
 
 import { OperationalError } from '../../base/errors.js';
-import type { LoggedRecord } from '../../base/log-entry.js';
-import { type Disk, type FilesToRead, readBytes, readStart } from '../../platform/disk.js';
+import { type Disk, type FilesToRead, readBytes, readStart } from '../../platform/files/disk.js';
+import type { LoggedRecord } from '../base/log-entry.js';
 import {
   DATA_FORMAT,
   formatOfSegment,

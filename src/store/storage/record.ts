@@ -19,9 +19,9 @@
 // length before its checksum was verified.
 
 import { assert } from '../../base/assert.js';
-import type { EntryKind, LogRecord, OriginRun } from '../../base/log-entry.js';
-import { isCount } from '../../base/numbers.js';
-import { crc32 } from '../../platform/checksum.js';
+import { isCount } from '../../base/text/numbers.js';
+import { crc32 } from '../../platform/crypto/checksum.js';
+import type { EntryKind, LogRecord, OriginRun } from '../base/log-entry.js';
 import { DATA_FORMAT, FIRST_FORMAT } from './data-format.js';
 import { HeaderReader } from './record-header.js';
 

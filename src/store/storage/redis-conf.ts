@@ -1,10 +1,10 @@
 // Reads the data file locations from a Redis or Valkey configuration.
 
 import { dirname, resolve } from 'node:path';
-import { globMatches } from '../../base/glob.js';
-import { splitQuoted } from '../../base/quoted-words.js';
-import { asciiText, linesOf } from '../../base/text-encoding.js';
-import type { Disk } from '../../platform/disk.js';
+import { globMatches } from '../../base/text/glob.js';
+import { splitQuoted } from '../../base/text/quoted-words.js';
+import { asciiText, linesOf } from '../../base/text/text-encoding.js';
+import type { Disk } from '../../platform/files/disk.js';
 
 /** The redis.conf directives that locate data files. */
 export interface FileDirectives {

@@ -1,7 +1,7 @@
 // A marker file that exists during a restore, so that no node starts on partly restored data.
 
 import { OperationalError } from '../../base/errors.js';
-import type { Disk } from '../../platform/disk.js';
+import type { Disk } from '../../platform/files/disk.js';
 
 export const RESTORE_MARKER_FILE = 'restore-unfinished';
 

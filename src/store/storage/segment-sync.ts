@@ -4,8 +4,8 @@
 // because the kernel reports a failure to only one of two.
 
 import { assert } from '../../base/assert.js';
-import type { DiskFile } from '../../platform/disk.js';
-import { isDiskFull } from '../../platform/disk-fault.js';
+import type { DiskFile } from '../../platform/files/disk.js';
+import { isDiskFull } from '../../platform/files/disk-fault.js';
 import type { CommitRing } from './ring/commit-ring.js';
 import { anchorCrcOf, type SyncPoint } from './ring/frame.js';
 

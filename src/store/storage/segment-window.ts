@@ -1,6 +1,6 @@
 // Reads a log segment one window at a time, so that memory does not depend on the segment's size.
 
-import { type FileToRead, readBytes } from '../../platform/disk.js';
+import { type FileToRead, readBytes } from '../../platform/files/disk.js';
 
 /** Reads are large because each costs an event loop turn, which is slow under load. */
 export const SEGMENT_WINDOW_BYTES = 4 * 2 ** 20;

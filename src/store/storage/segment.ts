@@ -5,9 +5,9 @@
 // then nothing or zeros (isTorn). Everything else is damage, including a complete last record with
 // a wrong checksum, because it may have been acknowledged.
 
-import type { LoggedRecord, LogRecord } from '../../base/log-entry.js';
-import { crc32 } from '../../platform/checksum.js';
-import type { FileToRead } from '../../platform/disk.js';
+import { crc32 } from '../../platform/crypto/checksum.js';
+import type { FileToRead } from '../../platform/files/disk.js';
+import type { LoggedRecord, LogRecord } from '../base/log-entry.js';
 import { DATA_FORMAT, formatOfSegment, isReadable, unknownFormat } from './data-format.js';
 import { recordToFormat4 } from './format-1.js';
 import { type LogExtent, LogTail } from './log-tail.js';

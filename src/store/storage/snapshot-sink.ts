@@ -2,8 +2,8 @@
 // fatal, because the log has the same data. Incremental syncs keep the log's own syncs fast.
 
 import { assert } from '../../base/assert.js';
-import type { Clock } from '../../platform/clock.js';
-import { appendTo, type Disk, type DiskFile, syncFile } from '../../platform/disk.js';
+import { appendTo, type Disk, type DiskFile, syncFile } from '../../platform/files/disk.js';
+import type { Clock } from '../../platform/time/clock.js';
 import { piecesOf } from './pieces.js';
 import { INTERVAL_BYTES_MAX, SyncInterval } from './sync-interval.js';
 

@@ -4,8 +4,8 @@
 // checksum is damage. Invariant: bytes after the last valid line are removed before anything is
 // appended.
 
-import { appendTo, type Disk, type DiskFile, syncFile } from '../../platform/disk.js';
-import { isDiskFull } from '../../platform/disk-fault.js';
+import { appendTo, type Disk, type DiskFile, syncFile } from '../../platform/files/disk.js';
+import { isDiskFull } from '../../platform/files/disk-fault.js';
 import { unknownFormat } from './data-format.js';
 import { decodeSealed, type SealedState } from './stable-state.js';
 

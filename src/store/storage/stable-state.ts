@@ -5,9 +5,9 @@
 // that a damaged version number is not mistaken for a newer one. Decoding never throws: a line is
 // valid, torn or damaged.
 
-import type { ClockLag } from '../../base/clock-lag.js';
-import { isCount } from '../../base/numbers.js';
-import { crc32 } from '../../platform/checksum.js';
+import { isCount } from '../../base/text/numbers.js';
+import { crc32 } from '../../platform/crypto/checksum.js';
+import type { ClockLag } from '../base/clock-lag.js';
 import { DATA_FORMAT } from './data-format.js';
 
 export interface StoredHardState {

@@ -5,12 +5,12 @@
 // a damaged last record. When neither copy is certain to hold the last save, opening fails with
 // E_STABLE. A save that rejects is fatal.
 
-import type { ClockLag } from '../../base/clock-lag.js';
 import { OperationalError } from '../../base/errors.js';
-import type { Clock } from '../../platform/clock.js';
-import type { Disk } from '../../platform/disk.js';
-import { DiskError, isDiskFull } from '../../platform/disk-fault.js';
-import type { KeyValue, OpenKeyValue } from '../../platform/key-value.js';
+import type { Disk } from '../../platform/files/disk.js';
+import { DiskError, isDiskFull } from '../../platform/files/disk-fault.js';
+import type { Clock } from '../../platform/time/clock.js';
+import type { ClockLag } from '../base/clock-lag.js';
+import type { KeyValue, OpenKeyValue } from '../platform/key-value.js';
 import { unknownFormat } from './data-format.js';
 import { type DiskFullRetrier, FAIL_AT_ONCE } from './disk-space.js';
 import {

@@ -2,7 +2,7 @@
 // snapshot has replaced them. It is a directory of hard links, data_dir/undo/INDEX-TIME-BYTES, with
 // the layout of appendonlydir. The manifest is written last. Only a restore reads these files.
 
-import type { Disk } from '../../platform/disk.js';
+import type { Disk } from '../../platform/files/disk.js';
 import { AOF_DIRECTORY, formatManifest, MANIFEST_NAME, parseManifest } from './manifest.js';
 
 export const UNDO_DIRECTORY = 'undo';

@@ -4,6 +4,10 @@
 
 import { assert } from '../../base/assert.js';
 import { reasonOf } from '../../base/errors.js';
+import { crc32 } from '../../platform/crypto/checksum.js';
+import type { Disk } from '../../platform/files/disk.js';
+import { DiskError } from '../../platform/files/disk-fault.js';
+import type { ScratchFile } from '../../platform/files/scratch-file.js';
 import {
   blocksFor,
   STORED_VALUE_BYTES_MAX,
@@ -11,11 +15,7 @@ import {
   VALUE_BLOCK_BYTES,
   type ValueLocation,
   type ValueStorage,
-} from '../../base/value-storage.js';
-import { crc32 } from '../../platform/checksum.js';
-import type { Disk } from '../../platform/disk.js';
-import { DiskError } from '../../platform/disk-fault.js';
-import type { ScratchFile } from '../../platform/scratch-file.js';
+} from '../base/value-storage.js';
 import { BlockAllocator } from './block-allocator.js';
 
 export interface ValueFileOptions {

@@ -2,7 +2,7 @@
 // nodes read, so they step at the same moment, even if they are paused or start later.
 
 import { readFileSync, renameSync, writeFileSync } from 'node:fs';
-import type { Clock } from '../../platform/clock.js';
+import type { Clock } from '../../platform/time/clock.js';
 
 /** Names the file in the environment of a store node. */
 export const OFFSET_FILE_VARIABLE = 'TEST_CLOCK_OFFSET_FILE';

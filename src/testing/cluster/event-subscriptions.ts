@@ -1,7 +1,7 @@
 // Carries subscriptions to job events over a clock step or a reset. A subscription expires by the
 // store's clock, but its subscriber renews it in real time (client/jobs/events.ts).
 
-import { HASH_TAG_END, SETTINGS_KEY } from '../../base/queue-rules.js';
+import { HASH_TAG_END, SETTINGS_KEY } from '../../base/protocol/queue-rules.js';
 import { SUBSCRIPTION_TTL_MS } from '../../client/jobs/subscribers.js';
 import { databasesInUse, type NodeCommand, type StoreLogin, withClient } from './store-access.js';
 

@@ -9,7 +9,7 @@ import {
   checkOptions,
   numberFrom,
   type OptionKinds,
-} from '../../base/options.js';
+} from '../../base/library/options.js';
 import { hasSubscribers } from '../../client/jobs/subscribers.js';
 import { invalidateAllCounters } from '../../client/limits/counter-versions.js';
 import { packagePath } from '../../platform/process.js';

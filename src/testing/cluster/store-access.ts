@@ -1,8 +1,8 @@
 // The supervisor's own commands to the store of a test cluster.
 
 import { connect } from 'node:net';
-import { keyCounts, parseInfo } from '../../base/info-reply.js';
-import { COUNTS_FIELD, COUNTS_KEY, HASH_TAG_END } from '../../base/queue-rules.js';
+import { keyCounts, parseInfo } from '../../base/protocol/info-reply.js';
+import { COUNTS_FIELD, COUNTS_KEY, HASH_TAG_END } from '../../base/protocol/queue-rules.js';
 import { type Argument, type RawReply, RespPipeline } from '../../gateway/resp-pipeline.js';
 import { QueueLayout } from '../../mail/queue-layout.js';
 import { HOST } from './protocol.js';

@@ -3,7 +3,7 @@
 
 import { existsSync } from 'node:fs';
 import { setTimeout as pause } from 'node:timers/promises';
-import type * as Atlasd from '../../atlasd/program.js';
+import type * as Atlasd from '../../programs/atlasd/program.js';
 import { OFFSET_FILE_VARIABLE, offsetClock } from './clock-offset.js';
 import { loadProgram, programInput } from './node-program.js';
 import { HOLD_FILE_VARIABLE } from './protocol.js';

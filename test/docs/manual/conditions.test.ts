@@ -1,7 +1,7 @@
 // Generates the table of member conditions. `vitest -u` rewrites it.
 
 import { expect, it } from 'vitest';
-import { CONDITIONS, EFFECTS } from '../../../src/base/conditions.js';
+import { CONDITIONS, EFFECTS } from '../../../src/base/protocol/conditions.js';
 import { readPage } from '../../harness/manual.js';
 
 const PAGE = 'docs/reference/conditions.md';

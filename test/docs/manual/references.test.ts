@@ -4,7 +4,7 @@ import { execFileSync } from 'node:child_process';
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
-import { CONFIG_IN_EFFECT } from '../../../src/base/config-status.js';
+import { CONFIG_IN_EFFECT } from '../../../src/base/reports/config-status.js';
 import { runCli, terminalOn } from '../../../src/cli/admin/program.js';
 import { PolicyMetrics } from '../../../src/mail/policy/metrics.js';
 import { addConfigMetrics } from '../../../src/mail/telemetry/config-metrics.js';

@@ -6,7 +6,7 @@ import { purgeLogin } from '../../../src/mail/admin/purge.js';
 import type { ListPage, Suppression } from '../../../src/mail/list-types.js';
 import type { SmtpNode } from '../../../src/mail/node/node.js';
 import { CountedReports } from '../../../src/mail/reports/counted-reports.js';
-import { systemClock } from '../../../src/platform/clock.js';
+import { systemClock } from '../../../src/platform/time/clock.js';
 import { startAlone } from '../../harness/daemon.js';
 import { complaintText } from '../../harness/feedback-report.js';
 import { FREE_HTTP_PORT } from '../../harness/http-api.js';

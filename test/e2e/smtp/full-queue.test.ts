@@ -6,7 +6,7 @@ import { queueSizeFindings } from '../../../src/diagnostics/queue-size-findings.
 import type { SmtpNode } from '../../../src/mail/node/node.js';
 import { QueueControl } from '../../../src/mail/queue/queue-control.js';
 import { queueSize } from '../../../src/mail/queue/queue-size.js';
-import { systemClock } from '../../../src/platform/clock.js';
+import { systemClock } from '../../../src/platform/time/clock.js';
 import type { Daemon } from '../../harness/daemon.js';
 import { HAS_REDIS } from '../../harness/redis-server.js';
 import { authUser } from '../../harness/smtp-user.js';

@@ -9,7 +9,7 @@ import { decodeEvents, isFinal } from '../../../src/mail/history/events.js';
 import type { MailEvent } from '../../../src/mail/history/history-types.js';
 import { BEFORE_ALL, historyKeys, readAfter } from '../../../src/mail/history/streams.js';
 import { QueueControl } from '../../../src/mail/queue/queue-control.js';
-import { systemClock } from '../../../src/platform/clock.js';
+import { systemClock } from '../../../src/platform/time/clock.js';
 import { Cluster } from '../../harness/cluster.js';
 import { eventually, sleep } from '../../harness/waiting.js';
 import { WebhookReceiver } from '../../harness/webhook-receiver.js';

@@ -5,7 +5,7 @@ import { pauseFindings } from '../../../src/diagnostics/mail-findings.js';
 import { Routing } from '../../../src/mail/deliver/routing/routing.js';
 import { PauseScopes } from '../../../src/mail/deliver/scheduling/scopes.js';
 import { SlotStore } from '../../../src/mail/deliver/scheduling/slot-store.js';
-import { systemClock } from '../../../src/platform/clock.js';
+import { systemClock } from '../../../src/platform/time/clock.js';
 import { mailConfigOf } from '../../harness/settings.js';
 import { eventually } from '../../harness/waiting.js';
 import { largeMessage, SmtpClient, sendOne } from './client.js';

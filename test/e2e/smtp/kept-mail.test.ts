@@ -2,13 +2,13 @@
 
 import { buffer } from 'node:stream/consumers';
 import { expect, it, onTestFinished, vi } from 'vitest';
-import { splitAdvice } from '../../../src/base/advice-commands.js';
-import { Rng } from '../../../src/base/rng.js';
+import { splitAdvice } from '../../../src/base/reports/advice-commands.js';
 import { mailFindings } from '../../../src/diagnostics/mail-findings.js';
 import { KeptRoom } from '../../../src/mail/queue/kept-room.js';
 import { readLoginStats } from '../../../src/mail/queue/login-counts.js';
 import { silentLogger } from '../../../src/observe/logger.js';
-import { systemClock } from '../../../src/platform/clock.js';
+import { systemClock } from '../../../src/platform/time/clock.js';
+import { Rng } from '../../../src/store/base/rng.js';
 import { HAS_BROWSER, openBrowser, openPage } from '../../harness/browser.js';
 import type { Daemon } from '../../harness/daemon.js';
 import { startAlone } from '../../harness/daemon.js';

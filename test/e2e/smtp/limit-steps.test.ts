@@ -5,7 +5,7 @@ import type { Store } from '../../../src/client/connection/store.js';
 import { takeUnits } from '../../../src/client/limits/scripts.js';
 import { type LimitsOptions, RateLimits, type Taken } from '../../../src/mail/limits/limits.js';
 import { silentLogger } from '../../../src/observe/logger.js';
-import { systemClock } from '../../../src/platform/clock.js';
+import { systemClock } from '../../../src/platform/time/clock.js';
 import type { Daemon } from '../../harness/daemon.js';
 import { HAS_REDIS } from '../../harness/redis-server.js';
 import { mailConfigOf } from '../../harness/settings.js';

@@ -4,7 +4,7 @@ import { generateKeyPairSync } from 'node:crypto';
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
-import { claimOf, openText, sealText } from '../../../src/base/sealed-request.js';
+import { claimOf, openText, sealText } from '../../../src/base/protocol/sealed-request.js';
 import { ROLE_ACL_RULES } from '../../../src/gateway/access/roles.js';
 import { DnsMonitor } from '../../../src/mail/lists/dns-monitor.js';
 import type { SmtpNode } from '../../../src/mail/node/node.js';

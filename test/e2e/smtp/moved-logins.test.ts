@@ -10,7 +10,7 @@ import { type CustomServerOptions, SharedMail, SmtpReply } from '../../../src/ma
 import { mailKeys } from '../../../src/mail/keys.js';
 import { NodeLink } from '../../../src/mail/proxy/node-link.js';
 import type { ProxiedClient } from '../../../src/mail/receive/proxied-session.js';
-import { systemClock } from '../../../src/platform/clock.js';
+import { systemClock } from '../../../src/platform/time/clock.js';
 import { type Daemon, END_WITH_PARENT } from '../../harness/daemon.js';
 import { freePorts } from '../../harness/ports.js';
 import { hasRelease, PREVIOUS_RELEASE, releaseDirectory } from '../../harness/releases.js';

@@ -5,7 +5,7 @@ import { expect, onTestFinished } from 'vitest';
 import { stringify } from 'yaml';
 import type { CustomServerOptions } from '../../../src/mail/exports.js';
 import { SmtpNode } from '../../../src/mail/node/node.js';
-import { systemMailPlatform } from '../../../src/mail/platform.js';
+import { systemMailPlatform } from '../../../src/mail/platform/mail-platform.js';
 import type { SmtpProxy } from '../../../src/mail/proxy/proxy.js';
 import { readFiles } from '../../../src/mail/settings/key-files.js';
 import type { Daemon } from '../../harness/daemon.js';

@@ -6,7 +6,7 @@ import { RedisJobStore } from '../../../src/client/jobs/store.js';
 import { LimitSteps } from '../../../src/client/limits/limit-steps.js';
 import { policyFindings } from '../../../src/diagnostics/mail-findings.js';
 import { PolicyServer } from '../../../src/mail/policy/policy-server.js';
-import { systemClock } from '../../../src/platform/clock.js';
+import { systemClock } from '../../../src/platform/time/clock.js';
 import type { Daemon } from '../../harness/daemon.js';
 import { type Attributes, PolicyClient } from '../../harness/policy-client.js';
 import { ask } from '../../harness/resp-client.js';

@@ -6,7 +6,7 @@ import { createServer } from 'node:net';
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { PolicyServer } from '../../../src/mail/policy/policy-server.js';
-import { type Clock, systemClock } from '../../../src/platform/clock.js';
+import { type Clock, systemClock } from '../../../src/platform/time/clock.js';
 import type { Daemon } from '../../harness/daemon.js';
 import { type Attributes, PolicyClient } from '../../harness/policy-client.js';
 import { policyConfigOf } from '../../harness/settings.js';

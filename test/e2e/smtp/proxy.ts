@@ -3,7 +3,7 @@
 import type { SecureContext } from 'node:tls';
 import { SmtpProxy } from '../../../src/mail/proxy/proxy.js';
 import { silentLogger } from '../../../src/observe/logger.js';
-import { systemClock } from '../../../src/platform/clock.js';
+import { systemClock } from '../../../src/platform/time/clock.js';
 import type { Daemon } from '../../harness/daemon.js';
 import { proxyConfigOf } from '../../harness/settings.js';
 import { eventually } from '../../harness/waiting.js';

@@ -8,7 +8,7 @@ import { type Store, StoreUnavailableError } from '../../../src/client/connectio
 import { limitPrefix } from '../../../src/mail/keys.js';
 import { RateLimits } from '../../../src/mail/limits/limits.js';
 import { silentLogger } from '../../../src/observe/logger.js';
-import { systemClock } from '../../../src/platform/clock.js';
+import { systemClock } from '../../../src/platform/time/clock.js';
 import { type Daemon, startAlone } from '../../harness/daemon.js';
 import { ask } from '../../harness/resp-client.js';
 import { mailConfigOf } from '../../harness/settings.js';

@@ -2,7 +2,7 @@
 // mail is bounded in attempts and transactions, which do not depend on the speed of the machine.
 
 import { expect, it } from 'vitest';
-import { Rng } from '../../../src/base/rng.js';
+import { Rng } from '../../../src/store/base/rng.js';
 import { eventually } from '../../harness/waiting.js';
 import { SmtpClient } from './client.js';
 import { type OutboundRig, useOutboundRig } from './outbound-rig.js';

@@ -10,7 +10,7 @@ import { mailKeys } from '../../../src/mail/keys.js';
 import type { SmtpNode } from '../../../src/mail/node/node.js';
 import { SessionRegistry } from '../../../src/mail/receive/sessions.js';
 import { silentLogger } from '../../../src/observe/logger.js';
-import { systemClock } from '../../../src/platform/clock.js';
+import { systemClock } from '../../../src/platform/time/clock.js';
 import { TestClock } from '../../../src/testing/test-clock.js';
 import { certificate } from '../../harness/certificates.js';
 import type { Daemon } from '../../harness/daemon.js';

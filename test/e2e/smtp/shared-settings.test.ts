@@ -9,7 +9,7 @@ import { addRevision, readSettings } from '../../../src/mail/admin/settings.js';
 import type { SmtpNode } from '../../../src/mail/node/node.js';
 import { PolicyServer } from '../../../src/mail/policy/policy-server.js';
 import { silentLogger } from '../../../src/observe/logger.js';
-import { systemClock } from '../../../src/platform/clock.js';
+import { systemClock } from '../../../src/platform/time/clock.js';
 import type { Daemon } from '../../harness/daemon.js';
 import { PolicyClient } from '../../harness/policy-client.js';
 import { policyConfigOf } from '../../harness/settings.js';

@@ -5,7 +5,7 @@ import { connect, createServer } from 'node:net';
 import { dirname } from 'node:path';
 import { afterAll, beforeAll, beforeEach, expect, it, onTestFinished } from 'vitest';
 import type { SmtpNode } from '../../../src/mail/node/node.js';
-import { listenOn } from '../../../src/platform/net.js';
+import { listenOn } from '../../../src/platform/network/net.js';
 import { certificate } from '../../harness/certificates.js';
 import type { Daemon } from '../../harness/daemon.js';
 import { freePort } from '../../harness/ports.js';

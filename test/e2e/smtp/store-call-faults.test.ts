@@ -4,7 +4,7 @@
 
 import type { Redis } from 'ioredis';
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { type Clock, systemClock } from '../../../src/platform/clock.js';
+import { type Clock, systemClock } from '../../../src/platform/time/clock.js';
 import type { Daemon } from '../../harness/daemon.js';
 import { eventually } from '../../harness/waiting.js';
 import { SmtpClient } from './client.js';

@@ -7,7 +7,7 @@ import { Redis } from 'ioredis';
 import type { CallPolicy } from '../../../src/client/connection/call-policy.js';
 import { openStore } from '../../../src/mail/settings/open-store.js';
 import { silentLogger } from '../../../src/observe/logger.js';
-import { systemClock } from '../../../src/platform/clock.js';
+import { systemClock } from '../../../src/platform/time/clock.js';
 import { type Daemon, startAlone } from '../../harness/daemon.js';
 import { RedisCluster } from '../../harness/redis-cluster.js';
 import { RedisServer } from '../../harness/redis-server.js';

@@ -12,11 +12,11 @@ import {
 } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { Rng } from '../../../src/base/rng.js';
-import { systemDisk } from '../../../src/platform/disk.js';
+import { systemDisk } from '../../../src/platform/files/disk.js';
 import { Directory } from '../../../src/store/backup/directory.js';
 import { isMarker, parseSegmentFiles } from '../../../src/store/backup/names.js';
 import { archiveLog, writeBackup } from '../../../src/store/backup/write-backup.js';
+import { Rng } from '../../../src/store/base/rng.js';
 import { tries } from '../../harness/scale.js';
 import { temporaryDirectory } from '../../harness/temporary-directory.js';
 import { NodeGroup } from '../store/replica/in-process-nodes.js';

@@ -1,13 +1,13 @@
 // Showing and resetting rate limits with helios-cli and the HTTP API.
 
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
-import type { LimitUsage } from '../../../src/base/limit-usage.js';
+import type { LimitUsage } from '../../../src/base/reports/limit-usage.js';
 import { connectStore } from '../../../src/client/connection/connect-store.js';
 import type { RateLimiterOptions } from '../../../src/client/limits/options.js';
 import { RateLimiter } from '../../../src/client/limits/rate-limiter.js';
 import { PolicyServer } from '../../../src/mail/policy/policy-server.js';
 import { silentLogger } from '../../../src/observe/logger.js';
-import { systemClock } from '../../../src/platform/clock.js';
+import { systemClock } from '../../../src/platform/time/clock.js';
 import { SmtpClient } from '../../e2e/smtp/client.js';
 import { startNode, testYaml } from '../../e2e/smtp/node.js';
 import { removeStore, startRedis, urlOf } from '../../e2e/smtp/store.js';

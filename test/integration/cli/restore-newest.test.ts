@@ -11,7 +11,7 @@ import {
 } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it, onTestFinished } from 'vitest';
-import { systemDisk } from '../../../src/platform/disk.js';
+import { systemDisk } from '../../../src/platform/files/disk.js';
 import { Directory } from '../../../src/store/backup/directory.js';
 import { openTarget } from '../../../src/store/backup/open-target.js';
 import type { BackupTarget } from '../../../src/store/backup/target.js';

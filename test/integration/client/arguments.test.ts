@@ -4,7 +4,7 @@
 
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
-import { isErrorReply } from '../../../src/base/error-replies.js';
+import { isErrorReply } from '../../../src/base/protocol/error-replies.js';
 import * as connection from '../../../src/client/connection/connect-store.js';
 import * as coordination from '../../../src/client/coordination/exports.js';
 import * as jobs from '../../../src/client/jobs/jobs.js';

@@ -2,7 +2,7 @@
 // `npm run tool -- chaos-blocking` tests thousands of blocked clients.
 
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { parseInfo } from '../../../src/base/info-reply.js';
+import { parseInfo } from '../../../src/base/protocol/info-reply.js';
 import { Cluster } from '../../harness/cluster.js';
 import type { Daemon } from '../../harness/daemon.js';
 import { RawClient } from '../../harness/raw-client.js';

@@ -7,9 +7,9 @@ import {
   CONDITIONS,
   conditionSet,
   type MemberCondition,
-} from '../../../src/base/conditions.js';
-import { restartVerdict } from '../../../src/cli/deploy/restart-gate.js';
+} from '../../../src/base/protocol/conditions.js';
 import { summaryOf } from '../../../src/dashboard/shell/summary.js';
+import { restartVerdict } from '../../../src/deploy/restart-gate.js';
 import { infoOf, peerFields } from '../../../src/diagnostics/cluster-view.js';
 import { listedMember, storeViewOf } from '../../../src/diagnostics/member-views.js';
 import type { Overview } from '../../../src/gateway/api-types.js';

@@ -4,7 +4,7 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { connect } from 'node:net';
 import { expect, it, onTestFinished } from 'vitest';
-import { parseInfo } from '../../../src/base/info-reply.js';
+import { parseInfo } from '../../../src/base/protocol/info-reply.js';
 import { connectStore } from '../../../src/client/connection/connect-store.js';
 import { Cluster } from '../../harness/cluster.js';
 import { ask } from '../../harness/resp-client.js';

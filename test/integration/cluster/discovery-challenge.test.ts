@@ -12,8 +12,8 @@ import {
   challengingConnector,
   dial,
 } from '../../../src/client/connection/challenge.js';
-import { clientProofs, tlsKeyOf } from '../../../src/platform/discovery-proof.js';
-import { listenOn } from '../../../src/platform/net.js';
+import { clientProofs, tlsKeyOf } from '../../../src/platform/crypto/discovery-proof.js';
+import { listenOn } from '../../../src/platform/network/net.js';
 import { certificate } from '../../harness/certificates.js';
 import { type Daemon, startAlone } from '../../harness/daemon.js';
 import { freePort } from '../../harness/ports.js';

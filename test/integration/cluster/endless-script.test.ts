@@ -1,7 +1,7 @@
 // Many clients call a script that never ends.
 
 import { expect, onTestFinished, test } from 'vitest';
-import { sha1Hex } from '../../../src/base/sha1.js';
+import { sha1Hex } from '../../../src/store/base/sha1.js';
 import { Cluster } from '../../harness/cluster.js';
 import { ask, RespClient } from '../../harness/resp-client.js';
 import { doctorReports } from '../cli/run-cli.js';

@@ -7,7 +7,7 @@ import { copyFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { Redis } from 'ioredis';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { parseInfo } from '../../../src/base/info-reply.js';
+import { parseInfo } from '../../../src/base/protocol/info-reply.js';
 import { certificate } from '../../harness/certificates.js';
 import { Cluster } from '../../harness/cluster.js';
 import { databaseContents } from '../../harness/database-contents.js';

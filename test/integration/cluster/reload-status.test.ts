@@ -6,7 +6,7 @@ import { mkdirSync, readFileSync, renameSync, rmSync, symlinkSync, writeFileSync
 import { join } from 'node:path';
 import { connect } from 'node:tls';
 import { afterAll, describe, expect, it, type TestContext } from 'vitest';
-import { certificateFilesProblem } from '../../../src/platform/credential-files.js';
+import { certificateFilesProblem } from '../../../src/platform/network/credential-files.js';
 import { endProcess } from '../../e2e/smtp/node.js';
 import { type Certificate, certificate } from '../../harness/certificates.js';
 import { startAlone } from '../../harness/daemon.js';

@@ -1,11 +1,11 @@
 // Clients prefer the store nodes of their own zone, fall back to others, and return.
 
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
-import { keySlot } from '../../../src/base/key-slot.js';
+import { keySlot } from '../../../src/base/protocol/key-slot.js';
 import { TIMES } from '../../../src/client/calls/times.js';
 import { connectStore } from '../../../src/client/connection/connect-store.js';
 import { JobQueue, type JobStore, JobWorker } from '../../../src/client/jobs/jobs.js';
-import { type Clock, systemClock } from '../../../src/platform/clock.js';
+import { type Clock, systemClock } from '../../../src/platform/time/clock.js';
 import { startNode, testYaml } from '../../e2e/smtp/node.js';
 import { Cluster } from '../../harness/cluster.js';
 import type { Daemon } from '../../harness/daemon.js';

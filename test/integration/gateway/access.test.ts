@@ -2,8 +2,8 @@
 
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { LoginCodes } from '../../../src/gateway/access/login-codes.js';
-import { systemClock } from '../../../src/platform/clock.js';
-import { systemEntropy } from '../../../src/platform/entropy.js';
+import { systemEntropy } from '../../../src/platform/crypto/entropy.js';
+import { systemClock } from '../../../src/platform/time/clock.js';
 import { Users } from '../../../src/store/machine/acl/users.js';
 import {
   type GatewayResponse,

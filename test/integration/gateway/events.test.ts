@@ -4,8 +4,8 @@ import { afterEach, beforeEach, expect, it } from 'vitest';
 import { Audit } from '../../../src/gateway/audit.js';
 import { Events } from '../../../src/gateway/events.js';
 import { silentLogger } from '../../../src/observe/logger.js';
-import { systemClock, type Timer } from '../../../src/platform/clock.js';
-import type { HttpStream } from '../../../src/platform/http.js';
+import type { HttpStream } from '../../../src/platform/http/http.js';
+import { systemClock, type Timer } from '../../../src/platform/time/clock.js';
 import { makeServer } from '../store/server/test-server.js';
 
 const LEADER = { leader: 'node-2', term: 7 };

@@ -9,7 +9,7 @@ import { afterAll, beforeAll, expect, it, onTestFinished, vi } from 'vitest';
 import { formatEndpoint } from '../../../src/config/endpoint.js';
 import { InvalidValue } from '../../../src/config/problem.js';
 import { silentLogger } from '../../../src/observe/logger.js';
-import { TlsPort } from '../../../src/platform/tls-port.js';
+import { TlsPort } from '../../../src/store/platform/connections/tls-port.js';
 import { grpcEndpointOf } from '../../../src/store/settings/grpc-address.js';
 import { type Certificate, certificate } from '../../harness/certificates.js';
 import { GrpcClient, type GrpcJob, SERVICE } from '../../harness/grpc-client.js';

@@ -4,8 +4,8 @@ import { expect, it } from 'vitest';
 import { JobQueue } from '../../../src/client/jobs/queue.js';
 import { RedisJobStore } from '../../../src/client/jobs/store.js';
 import { InternalClient } from '../../../src/gateway/internal-client.js';
-import { systemClock } from '../../../src/platform/clock.js';
 import { readLuaBinary } from '../../../src/platform/lua-binary.js';
+import { systemClock } from '../../../src/platform/time/clock.js';
 import { LuaInterpreter } from '../../../src/store/lua/lua-vm.js';
 import { makeServer } from '../store/server/test-server.js';
 

@@ -1,8 +1,8 @@
 // JSON handling: exact payloads and character encodings.
 
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { Rng } from '../../../src/base/rng.js';
 import { elementsOf, fieldOf } from '../../../src/service/json-source.js';
+import { Rng } from '../../../src/store/base/rng.js';
 import { startGateway, type TestGateway } from './test-gateway.js';
 
 let gateway: TestGateway;

@@ -7,9 +7,9 @@ import type {
   KeySearchPage,
   SlowlogReport,
   ValuePage,
-} from '../../../src/base/inspection.js';
+} from '../../../src/base/reports/inspection.js';
 import { DataClient } from '../../../src/gateway/data-client.js';
-import { systemClock } from '../../../src/platform/clock.js';
+import { systemClock } from '../../../src/platform/time/clock.js';
 import { measureShard } from '../../../src/store/server/inspect/key-scan.js';
 import { Profiler } from '../../../src/store/server/inspect/profiler.js';
 import { Viewer } from '../../../src/store/server/inspect/viewer.js';

@@ -3,7 +3,7 @@
 import { expect, it } from 'vitest';
 import { CachedValue } from '../../../src/gateway/cached-value.js';
 import { clusterOverview } from '../../../src/gateway/overview.js';
-import { systemClock } from '../../../src/platform/clock.js';
+import { systemClock } from '../../../src/platform/time/clock.js';
 import { makeServer } from '../store/server/test-server.js';
 
 it('queries the members once for concurrent requests', async () => {

@@ -3,12 +3,12 @@
 import { Audit } from '../../../src/gateway/audit.js';
 import { type GatewayOptions, openGateway } from '../../../src/gateway/gateway.js';
 import { silentLogger } from '../../../src/observe/logger.js';
-import { systemClock } from '../../../src/platform/clock.js';
-import { systemEntropy } from '../../../src/platform/entropy.js';
+import { systemEntropy } from '../../../src/platform/crypto/entropy.js';
 import { readLuaBinary } from '../../../src/platform/lua-binary.js';
-import { systemKeys } from '../../../src/platform/member-keys.js';
+import { systemClock } from '../../../src/platform/time/clock.js';
 import { FEATURE_LEVEL } from '../../../src/store/commands/spec.js';
 import { LuaInterpreter } from '../../../src/store/lua/lua-vm.js';
+import { systemKeys } from '../../../src/store/platform/members/member-keys.js';
 import { makeServer, type TestServer } from '../store/server/test-server.js';
 
 export type Headers = Readonly<Record<string, string>>;

@@ -4,7 +4,7 @@ import { once } from 'node:events';
 import { type IncomingMessage, request } from 'node:http';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, it, onTestFinished } from 'vitest';
-import { listenHttp } from '../../../src/platform/http.js';
+import { listenHttp } from '../../../src/platform/http/http.js';
 import { eventually } from '../../harness/waiting.js';
 
 const LARGE = 400_000;

@@ -4,11 +4,11 @@
 import { once } from 'node:events';
 import { connect, Socket } from 'node:net';
 import { afterEach, describe, expect, it, vi } from 'vitest';
-import { Rng } from '../../../src/base/rng.js';
-import { DirectWriter, readFrom } from '../../../src/platform/direct-io.js';
-import { systemKeys } from '../../../src/platform/member-keys.js';
-import { TlsMemberNet } from '../../../src/platform/member-net.js';
-import { type Connection, type Listener, tcp } from '../../../src/platform/net.js';
+import { DirectWriter, readFrom } from '../../../src/platform/network/direct-io.js';
+import { type Connection, type Listener, tcp } from '../../../src/platform/network/net.js';
+import { Rng } from '../../../src/store/base/rng.js';
+import { systemKeys } from '../../../src/store/platform/members/member-keys.js';
+import { TlsMemberNet } from '../../../src/store/platform/members/member-net.js';
 import { eventually } from '../../harness/waiting.js';
 
 const closers: (() => unknown)[] = [];

@@ -15,9 +15,9 @@ import {
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, describe, expect, it, onTestFinished, vi } from 'vitest';
-import { systemDisk } from '../../../src/platform/disk.js';
-import { DiskError } from '../../../src/platform/disk-fault.js';
-import { lockHolder } from '../../../src/platform/lock-file.js';
+import { systemDisk } from '../../../src/platform/files/disk.js';
+import { DiskError } from '../../../src/platform/files/disk-fault.js';
+import { lockHolder } from '../../../src/platform/files/lock-file.js';
 import { append, diskConformance } from '../../harness/disk-conformance.js';
 import { HAS_DEV_FULL, HAS_PROC } from '../../harness/system-features.js';
 

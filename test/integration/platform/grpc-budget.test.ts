@@ -2,8 +2,8 @@
 
 import { Client, credentials, status } from '@grpc/grpc-js';
 import { expect, it, onTestFinished } from 'vitest';
-import { SMALL_BODY_BYTES } from '../../../src/platform/body-budget.js';
-import { listenGrpc } from '../../../src/platform/grpc.js';
+import { listenGrpc } from '../../../src/gateway/platform/grpc.js';
+import { SMALL_BODY_BYTES } from '../../../src/platform/http/body-budget.js';
 import { eventually } from '../../harness/waiting.js';
 
 const LARGE = 200_000;

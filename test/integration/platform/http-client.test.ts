@@ -6,8 +6,8 @@ import { createServer, type RequestListener } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
-import { type HttpHandler, listenHttp } from '../../../src/platform/http.js';
-import { httpRequest, resolveTargets } from '../../../src/platform/http-client.js';
+import { type HttpHandler, listenHttp } from '../../../src/platform/http/http.js';
+import { httpRequest, resolveTargets } from '../../../src/platform/http/http-client.js';
 import { DnsServer } from '../../harness/dns-server.js';
 
 it('resolves a service name to all targets of its SRV records', async () => {

@@ -3,7 +3,7 @@
 import { existsSync, readFileSync } from 'node:fs';
 import { connect } from 'node:net';
 import { expect, it, onTestFinished } from 'vitest';
-import { type Connection, tcp } from '../../../src/platform/net.js';
+import { type Connection, tcp } from '../../../src/platform/network/net.js';
 import { until } from '../../harness/waiting.js';
 
 const SOCKET_TABLE = '/proc/net/tcp';

@@ -5,14 +5,14 @@ import { rmSync } from 'node:fs';
 import { connect } from 'node:net';
 import { connect as connectTls } from 'node:tls';
 import { expect, it, onTestFinished, vi } from 'vitest';
-import { listenGrpc } from '../../../src/platform/grpc.js';
+import { listenGrpc } from '../../../src/gateway/platform/grpc.js';
 import {
   CLOSE_MS_MAX,
   type HttpListener,
   type HttpOptions,
   listenHttp,
-} from '../../../src/platform/http.js';
-import { TlsPort } from '../../../src/platform/tls-port.js';
+} from '../../../src/platform/http/http.js';
+import { TlsPort } from '../../../src/store/platform/connections/tls-port.js';
 import { certificate } from '../../harness/certificates.js';
 import { temporaryDirectory } from '../../harness/temporary-directory.js';
 import { until } from '../../harness/waiting.js';

@@ -5,8 +5,8 @@ import { once } from 'node:events';
 import { connect } from 'node:net';
 import { connect as connectTls, Server as TlsServer } from 'node:tls';
 import { expect, it, onTestFinished, vi } from 'vitest';
-import { systemKeys } from '../../../src/platform/member-keys.js';
-import { TlsMemberNet } from '../../../src/platform/member-net.js';
+import { systemKeys } from '../../../src/store/platform/members/member-keys.js';
+import { TlsMemberNet } from '../../../src/store/platform/members/member-net.js';
 import { until } from '../../harness/waiting.js';
 
 it('closing the listener aborts pending handshakes, which would block the shutdown', async () => {

@@ -3,7 +3,7 @@
 import { once } from 'node:events';
 import { connect } from 'node:net';
 import { expect, it, onTestFinished } from 'vitest';
-import { tcp } from '../../../src/platform/net.js';
+import { tcp } from '../../../src/platform/network/net.js';
 
 it('gives an IPv4 client its plain address on a port that also serves IPv6', async () => {
   const accepted = Promise.withResolvers<readonly string[]>();

@@ -5,7 +5,7 @@
 import { rmSync } from 'node:fs';
 import type { Redis } from 'ioredis';
 import { afterEach, describe, expect, it } from 'vitest';
-import { withRole } from '../../../src/base/script-role.js';
+import { withRole } from '../../../src/base/protocol/script-role.js';
 import { type Daemon, startAlone } from '../../harness/daemon.js';
 import { ask } from '../../harness/resp-client.js';
 import { eventually } from '../../harness/waiting.js';

@@ -1,7 +1,7 @@
 // Eviction keeps up with pipelined writes to all members of a cache at maxmemory.
 
 import { afterEach, expect, it } from 'vitest';
-import { parseInfo } from '../../../src/base/info-reply.js';
+import { parseInfo } from '../../../src/base/protocol/info-reply.js';
 import { Cluster } from '../../harness/cluster.js';
 import { RespClient } from '../../harness/resp-client.js';
 import { eventually } from '../../harness/waiting.js';

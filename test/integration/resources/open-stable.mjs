@@ -3,9 +3,9 @@
 // the code of the error. Uses dist/.
 
 import { createInterface } from 'node:readline';
-import { systemClock } from '../../../dist/platform/clock.js';
-import { systemDisk } from '../../../dist/platform/disk.js';
-import { openLevel } from '../../../dist/platform/key-value.js';
+import { systemDisk } from '../../../dist/platform/files/disk.js';
+import { systemClock } from '../../../dist/platform/time/clock.js';
+import { openLevel } from '../../../dist/store/platform/key-value.js';
 import { openStableStore } from '../../../dist/store/storage/stable-store.js';
 
 async function open(directory) {

@@ -9,9 +9,9 @@ import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { systemClock } from '../../../src/platform/clock.js';
-import { systemDisk } from '../../../src/platform/disk.js';
-import { openLevel } from '../../../src/platform/key-value.js';
+import { systemDisk } from '../../../src/platform/files/disk.js';
+import { systemClock } from '../../../src/platform/time/clock.js';
+import { openLevel } from '../../../src/store/platform/key-value.js';
 import { openStableStore } from '../../../src/store/storage/stable-store.js';
 import { SCALE } from '../../harness/scale.js';
 

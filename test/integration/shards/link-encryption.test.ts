@@ -2,9 +2,9 @@
 
 import { type AddressInfo, connect, createServer, type Server, type Socket } from 'node:net';
 import { afterEach, beforeEach, expect, it, onTestFinished } from 'vitest';
-import { systemClock } from '../../../src/platform/clock.js';
-import { tcp } from '../../../src/platform/net.js';
-import { systemPskTls } from '../../../src/platform/psk-tls.js';
+import { tcp } from '../../../src/platform/network/net.js';
+import { systemClock } from '../../../src/platform/time/clock.js';
+import { systemPskTls } from '../../../src/store/platform/connections/psk-tls.js';
 import { type LinkEncryption, ShardLink } from '../../../src/store/server/sharding/link.js';
 import {
   ANONYMOUS_KEY,

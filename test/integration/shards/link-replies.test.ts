@@ -1,8 +1,8 @@
 // How a link to another shard, or to the target of MIGRATE, parses replies.
 
 import { expect, it, onTestFinished } from 'vitest';
-import { systemClock } from '../../../src/platform/clock.js';
-import { tcp } from '../../../src/platform/net.js';
+import { tcp } from '../../../src/platform/network/net.js';
+import { systemClock } from '../../../src/platform/time/clock.js';
 import { ShardLink } from '../../../src/store/server/sharding/link.js';
 
 async function linkReceiving(replies: string): Promise<ShardLink> {

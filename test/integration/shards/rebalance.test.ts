@@ -2,8 +2,8 @@
 // build on each other.
 
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { keySlot } from '../../../src/base/key-slot.js';
-import type { RebalanceStatus } from '../../../src/base/rebalance-status.js';
+import { keySlot } from '../../../src/base/protocol/key-slot.js';
+import type { RebalanceStatus } from '../../../src/base/reports/rebalance-status.js';
 import { HAS_BROWSER, navigate, openBrowser, openPage } from '../../harness/browser.js';
 import type { Daemon } from '../../harness/daemon.js';
 import { FREE_HTTP_PORT, http, httpPort } from '../../harness/http-api.js';

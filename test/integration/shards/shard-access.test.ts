@@ -3,8 +3,8 @@
 import { readdirSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it, onTestFinished } from 'vitest';
-import { systemClock } from '../../../src/platform/clock.js';
-import { tcp } from '../../../src/platform/net.js';
+import { tcp } from '../../../src/platform/network/net.js';
+import { systemClock } from '../../../src/platform/time/clock.js';
 import { proofOf, ShardLink } from '../../../src/store/server/sharding/link.js';
 import { Cluster } from '../../harness/cluster.js';
 import type { Daemon } from '../../harness/daemon.js';

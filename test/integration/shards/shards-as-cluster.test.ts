@@ -2,7 +2,7 @@
 // and shards find each other at new addresses. The tests share three shards and run in order.
 
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
-import { parseInfo } from '../../../src/base/info-reply.js';
+import { parseInfo } from '../../../src/base/protocol/info-reply.js';
 import { Daemon } from '../../harness/daemon.js';
 import { freePort } from '../../harness/ports.js';
 import { ask, RespClient } from '../../harness/resp-client.js';

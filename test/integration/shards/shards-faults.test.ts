@@ -1,7 +1,7 @@
 // Faults in a three-shard cluster. After each fault, every slot has exactly one owner.
 
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { keySlot } from '../../../src/base/key-slot.js';
+import { keySlot } from '../../../src/base/protocol/key-slot.js';
 import type { Daemon } from '../../harness/daemon.js';
 import { FAULT_DAEMON, injectFault } from '../../harness/faults.js';
 import { freePort } from '../../harness/ports.js';

@@ -2,7 +2,7 @@
 // replica that missed a migration.
 
 import { afterEach, expect, it, onTestFinished, vi } from 'vitest';
-import { keySlot } from '../../../src/base/key-slot.js';
+import { keySlot } from '../../../src/base/protocol/key-slot.js';
 import { Shards } from '../../../src/store/server/sharding/shards.js';
 import { eventually } from '../../harness/waiting.js';
 import { type CliOutput, cli } from '../cli/run-cli.js';

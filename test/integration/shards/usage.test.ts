@@ -6,7 +6,7 @@ import type {
   CpuReport,
   KeySearchPage,
   SlowlogReport,
-} from '../../../src/base/inspection.js';
+} from '../../../src/base/reports/inspection.js';
 import { allocateNodes } from '../../harness/cluster.js';
 import { Daemon, memberFlags } from '../../harness/daemon.js';
 import { FREE_HTTP_PORT, http } from '../../harness/http-api.js';

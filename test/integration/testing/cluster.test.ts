@@ -17,11 +17,11 @@ import {
   onTestFinished,
   vi,
 } from 'vitest';
-import { parseInfo } from '../../../src/base/info-reply.js';
+import { parseInfo } from '../../../src/base/protocol/info-reply.js';
 import { connectStore } from '../../../src/client/connection/connect-store.js';
 import { RateLimiter } from '../../../src/client/coordination/exports.js';
 import { JobQueue, JobWorker, RedisJobStore } from '../../../src/client/jobs/jobs.js';
-import { systemClock } from '../../../src/platform/clock.js';
+import { systemClock } from '../../../src/platform/time/clock.js';
 import { type HeliosCluster, startHelios } from '../../../src/testing/cluster/exports.js';
 import { run } from '../../harness/programs.js';
 import { ask, infoAt } from '../../harness/resp-client.js';

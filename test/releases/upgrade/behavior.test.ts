@@ -4,7 +4,7 @@
 
 import * as fc from 'fast-check';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { Rng } from '../../../src/base/rng.js';
+import { Rng } from '../../../src/store/base/rng.js';
 import { dataRows } from '../../../src/store/commands/registry.js';
 import { FEATURE_LEVEL } from '../../../src/store/commands/spec.js';
 import { syntaxTree } from '../../../src/store/commands/syntax-tree.js';

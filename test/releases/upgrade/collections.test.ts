@@ -3,7 +3,7 @@
 // counted work, snapshots and digests.
 
 import { afterAll, describe, expect, it } from 'vitest';
-import { Rng } from '../../../src/base/rng.js';
+import { Rng } from '../../../src/store/base/rng.js';
 import { randomCollectionCommand } from '../../harness/collection-commands.js';
 import {
   removeTemporaryDirectories,

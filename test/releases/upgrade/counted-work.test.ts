@@ -3,7 +3,7 @@
 
 import { describe, expect, it } from 'vitest';
 import { featureLevelOf } from '../../../src/base/feature-levels.js';
-import { Rng } from '../../../src/base/rng.js';
+import { Rng } from '../../../src/store/base/rng.js';
 import { dataRows } from '../../../src/store/commands/registry.js';
 import { fixtureFor, randomCall } from '../../harness/every-write.js';
 import { FLUSH_WORK, RecordedMember } from './recorded-member.js';

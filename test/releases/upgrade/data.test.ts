@@ -5,7 +5,7 @@ import { mkdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { Redis } from 'ioredis';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
-import { keySlot } from '../../../src/base/key-slot.js';
+import { keySlot } from '../../../src/base/protocol/key-slot.js';
 import { JobQueue, RedisJobStore } from '../../../src/client/jobs/jobs.js';
 import { largeMessage } from '../../e2e/smtp/client.js';
 import { startSink } from '../../e2e/smtp/next-hop.js';

@@ -4,7 +4,7 @@
 
 import { rmSync } from 'node:fs';
 import { describe, expect, it, onTestFinished } from 'vitest';
-import { Rng } from '../../../src/base/rng.js';
+import { Rng } from '../../../src/store/base/rng.js';
 import { startAlone } from '../../harness/daemon.js';
 import { fixtureFor } from '../../harness/every-write.js';
 import { oddCall, VARIABLE_KEY_COMMANDS } from '../../harness/odd-calls.js';

@@ -3,7 +3,7 @@
 // of that release, and of each later one.
 
 import { describe, expect, it } from 'vitest';
-import { Rng } from '../../../src/base/rng.js';
+import { Rng } from '../../../src/store/base/rng.js';
 import { decodeScore, distance, scoreOf } from '../../../src/store/commands/geo/geohash.js';
 import type { Release } from '../../harness/releases.js';
 import { CALL_AND_FLUSH_WORK, RecordedMember } from './recorded-member.js';

@@ -4,7 +4,7 @@ import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { Redis } from 'ioredis';
 import { afterAll, expect, it, onTestFinished } from 'vitest';
-import { keySlot } from '../../../src/base/key-slot.js';
+import { keySlot } from '../../../src/base/protocol/key-slot.js';
 import { JobQueue, RedisJobStore } from '../../../src/client/jobs/jobs.js';
 import { type Daemon, startAlone } from '../../harness/daemon.js';
 import { ask } from '../../harness/resp-client.js';

@@ -4,7 +4,7 @@
 import { Redis } from 'ioredis';
 import { expect } from 'vitest';
 import { KEY_RULES_LEVEL } from '../../../src/base/feature-levels.js';
-import type { KeyRulesReport } from '../../../src/base/inspection.js';
+import type { KeyRulesReport } from '../../../src/base/reports/inspection.js';
 import { ask } from '../../harness/resp-client.js';
 import { eventually } from '../../harness/waiting.js';
 

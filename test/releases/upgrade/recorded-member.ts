@@ -1,7 +1,7 @@
 // A state machine whose every reply, counted work and data size must equal those of a release.
 
 import { COMPACT_SIZES_LEVEL, featureLevelOf } from '../../../src/base/feature-levels.js';
-import type { MemoryLimits } from '../../../src/base/log-entry.js';
+import type { MemoryLimits } from '../../../src/store/base/log-entry.js';
 import { encodeReply } from '../../../src/store/resp/encoder.js';
 import type { Reply } from '../../../src/store/resp/reply.js';
 import { LoneMachine } from '../../harness/lone-machine.js';

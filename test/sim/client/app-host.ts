@@ -1,8 +1,8 @@
 // A machine that runs an application of the libraries under random faults, and restarts it after a
 // crash.
 
-import type { Rng } from '../../../src/base/rng.js';
 import { RedisJobStore } from '../../../src/client/jobs/store.js';
+import type { Rng } from '../../../src/store/base/rng.js';
 import { isolated } from '../runtime/isolation.js';
 import { SimLoop } from '../runtime/loop.js';
 import { SimProcess } from '../runtime/process.js';

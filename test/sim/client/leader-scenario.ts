@@ -2,7 +2,7 @@
 // leader once the faults have ended.
 
 import { Cluster } from '../../../src/client/coordination/cluster.js';
-import { pause } from '../../../src/platform/deadline.js';
+import { pause } from '../../../src/platform/time/deadline.js';
 import { AppHost, type AppRun, type AppWorld } from './app-host.js';
 
 const FAULTY_MS = 15_000;

@@ -3,7 +3,7 @@
 
 import { type Lock, Locks } from '../../../src/client/coordination/locks.js';
 import type { JobStore } from '../../../src/client/jobs/store.js';
-import { pause } from '../../../src/platform/deadline.js';
+import { pause } from '../../../src/platform/time/deadline.js';
 import { AppHost, type AppRun, type AppWorld } from './app-host.js';
 
 const RESOURCES = ['a', 'b'];

@@ -2,7 +2,7 @@
 
 import { expect, it, vi } from 'vitest';
 import { type Lock, Locks } from '../../../src/client/coordination/locks.js';
-import { pause } from '../../../src/platform/deadline.js';
+import { pause } from '../../../src/platform/time/deadline.js';
 import { AppHost, type AppRun, type AppWorld, simulateApps } from './app-host.js';
 
 const KEY = '{cluster}:lock:x';

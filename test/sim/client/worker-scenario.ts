@@ -4,7 +4,7 @@
 import type { Job } from '../../../src/client/jobs/job.js';
 import { JobQueue } from '../../../src/client/jobs/queue.js';
 import { JobWorker } from '../../../src/client/jobs/worker.js';
-import { pause } from '../../../src/platform/deadline.js';
+import { pause } from '../../../src/platform/time/deadline.js';
 import { AppHost, type AppRun, type AppWorld } from './app-host.js';
 
 const JOBS = 24;

@@ -1,7 +1,7 @@
 // Shared base of runs that have their own checks (formation.ts, moving-slots.ts): hosts on one
 // network, writing clients and simulated time.
 
-import { Rng } from '../../../src/base/rng.js';
+import { Rng } from '../../../src/store/base/rng.js';
 import { DEFAULT_USER, type Operation, resetConnectionNumbers, SimClient } from './client.js';
 import { Events } from './events.js';
 import { resetProcessNumbers, SimHost, SimProcess } from './host.js';

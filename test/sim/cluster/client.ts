@@ -2,8 +2,8 @@
 // its connection ends, and records when each operation was sent and answered, and with what reply.
 // It never sends an operation twice.
 
-import type { Rng } from '../../../src/base/rng.js';
-import type { Connection } from '../../../src/platform/net.js';
+import type { Connection } from '../../../src/platform/network/net.js';
+import type { Rng } from '../../../src/store/base/rng.js';
 import { encodeCommand } from '../../../src/store/resp/request.js';
 import {
   deleteUsersCommand,

@@ -2,7 +2,7 @@
 // events. Within one event each reading of the clock advances it a little, so that code which loops
 // until a deadline terminates.
 
-import type { Clock, Timer } from '../../../src/platform/clock.js';
+import type { Clock, Timer } from '../../../src/platform/time/clock.js';
 import { type Actor, type Events, expectMicrotasks, type SimEvent } from './events.js';
 
 /** Wall clock at the start of a simulation, ms since 1970. */

@@ -1,8 +1,8 @@
 // One end of a simulated TCP connection. Invariants: bytes arrive in the order written; no callback
 // runs after onClose; a write to an end that is gone causes a reset, if the path allows it.
 
-import type { LinkProof } from '../../../src/platform/member-net.js';
-import type { Connection } from '../../../src/platform/net.js';
+import type { Connection } from '../../../src/platform/network/net.js';
+import type { LinkProof } from '../../../src/store/platform/members/member-net.js';
 import type { Actor, SimEvent } from './events.js';
 import type { SimNet } from './net.js';
 

@@ -1,8 +1,8 @@
 // An operator who declares key rules of every kind, and forgets them again. The nodes log these
 // changes in their own name. The witness replays them, and compares each member's rules.
 
-import { DECLARED_KINDS } from '../../../src/base/key-declarations.js';
-import type { Rng } from '../../../src/base/rng.js';
+import { DECLARED_KINDS } from '../../../src/base/protocol/key-declarations.js';
+import type { Rng } from '../../../src/store/base/rng.js';
 import type { SimClient } from './client.js';
 import type { FeatureClients } from './features.js';
 import { type Command, type OperationPlan, read } from './operations.js';

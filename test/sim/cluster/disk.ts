@@ -4,10 +4,10 @@
 // a read error, a stall, bit rot. Files outlive processes; a view (`of`) ends with its process.
 
 import { OperationalError } from '../../../src/base/errors.js';
-import type { Rng } from '../../../src/base/rng.js';
-import type { Disk, DiskFile } from '../../../src/platform/disk.js';
-import { DiskError } from '../../../src/platform/disk-fault.js';
-import type { ScratchFile, Volume } from '../../../src/platform/scratch-file.js';
+import type { Disk, DiskFile } from '../../../src/platform/files/disk.js';
+import { DiskError } from '../../../src/platform/files/disk-fault.js';
+import type { ScratchFile, Volume } from '../../../src/platform/files/scratch-file.js';
+import type { Rng } from '../../../src/store/base/rng.js';
 import { incrName } from '../../../src/store/storage/manifest.js';
 import {
   decodeSector,

@@ -1,7 +1,7 @@
 // Replaces the system's random bytes by bytes drawn from the host's seeded generator.
 
-import type { Rng } from '../../../src/base/rng.js';
-import type { Entropy } from '../../../src/platform/entropy.js';
+import type { Entropy } from '../../../src/platform/crypto/entropy.js';
+import type { Rng } from '../../../src/store/base/rng.js';
 
 export function entropyFrom(rng: Rng): Entropy {
   const bytes = (length: number): Buffer => {

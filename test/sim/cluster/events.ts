@@ -8,7 +8,7 @@
 // yield to Node (setImmediate), which runs every microtask first.
 
 import { promiseHooks } from 'node:v8';
-import { Heap } from '../../../src/base/heap.js';
+import { Heap } from '../../../src/base/collections/heap.js';
 
 /** The owner of an event: a process or a client. Events of a dead actor are skipped. */
 export interface Actor {

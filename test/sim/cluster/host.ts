@@ -1,16 +1,16 @@
 // One simulated host: its disk, its key-value store, the faults of its clock, and the processes
-// that run on it one after another. Each process is a whole node (src/atlasd/node.ts) on a platform
+// that run on it one after another. Each process is a whole node (src/programs/atlasd/node.ts) on a platform
 // of its own. Once a process has ended, its code has no effect, even if it still runs in that
 // event.
 
-import { Node } from '../../../src/atlasd/node.js';
-import { Rng } from '../../../src/base/rng.js';
 import type { LogFields, LogOutput } from '../../../src/observe/logger.js';
 import { readLuaBinary } from '../../../src/platform/lua-binary.js';
-import type { MemberKeys } from '../../../src/platform/member-keys.js';
-import type { Platform } from '../../../src/platform/platform.js';
 import type { ProcessInfo } from '../../../src/platform/process.js';
+import { Node } from '../../../src/programs/atlasd/node.js';
+import { Rng } from '../../../src/store/base/rng.js';
 import { FEATURE_LEVEL } from '../../../src/store/commands/spec.js';
+import type { MemberKeys } from '../../../src/store/platform/members/member-keys.js';
+import type { Platform } from '../../../src/store/platform/platform.js';
 import type { Membership } from '../../../src/store/raft/types.js';
 import type { GroupParts } from '../../../src/store/replica/assemble.js';
 import type { Config } from '../../../src/store/settings/load.js';
@@ -39,7 +39,7 @@ export const CORRUPT_KEY = 'corrupt';
 /** Thrown where a real process would exit. */
 export class ProcessEnded {}
 
-/** The liveness thread (platform/liveness.ts), which runs even while the main thread is busy. */
+/** The liveness thread (store/platform/members/liveness.ts), which runs even while the main thread is busy. */
 class LivenessThread implements Actor {
   readonly backlog: SimEvent[] = [];
   paused = false;

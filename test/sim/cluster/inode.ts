@@ -1,7 +1,7 @@
 // The contents of one simulated file: the bytes that programs read, the durable ones, and what a
 // crash leaves of the difference. Invariant: without a crash, a read returns what was written.
 
-import type { Rng } from '../../../src/base/rng.js';
+import type { Rng } from '../../../src/store/base/rng.js';
 
 /**
  * What happens to unsynced bytes in a crash. `prefix`: they are kept up to some byte, as by a file

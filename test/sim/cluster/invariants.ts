@@ -3,7 +3,7 @@
 // checker sees all nodes at once and remembers the whole run: who led each term, who voted for
 // whom, and which entry was committed at each index.
 
-import type { LoggedRecord, LogRecord } from '../../../src/base/log-entry.js';
+import type { LoggedRecord, LogRecord } from '../../../src/store/base/log-entry.js';
 import { keyspaceDigest } from '../../../src/store/commands/digest.js';
 import { decodeRaft } from '../../../src/store/peer/raft-codec.js';
 import { isJoint, membershipOf } from '../../../src/store/raft/membership.js';

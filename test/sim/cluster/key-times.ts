@@ -2,7 +2,7 @@
 // leads. Keys expire by entry timestamps, so the timestamps of any two write entries must differ by
 // the real time between them, within a factor of two.
 
-import type { LogRecord } from '../../../src/base/log-entry.js';
+import type { LogRecord } from '../../../src/store/base/log-entry.js';
 import type { Simulation } from './simulation.js';
 
 /** Slightly above 2, because the monotonic clocks drift by 1%. */

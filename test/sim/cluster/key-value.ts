@@ -1,8 +1,8 @@
-// The simulated key-value store of one host (platform/key-value.ts). A put is durable when it
+// The simulated key-value store of one host (store/platform/key-value.ts). A put is durable when it
 // resolves. After a crash during a put, the key has either the old or the new value.
 
-import type { Rng } from '../../../src/base/rng.js';
-import type { KeyValue } from '../../../src/platform/key-value.js';
+import type { Rng } from '../../../src/store/base/rng.js';
+import type { KeyValue } from '../../../src/store/platform/key-value.js';
 import { DAMAGED_LEVELDB_DIR } from '../../../src/store/storage/level-files.js';
 import type { SimDisk } from './disk.js';
 import type { Actor } from './events.js';

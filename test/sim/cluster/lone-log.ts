@@ -1,7 +1,7 @@
 // A log store alone on a simulated disk, with an account of what it has acknowledged.
 
-import { Rng } from '../../../src/base/rng.js';
-import type { Clock } from '../../../src/platform/clock.js';
+import type { Clock } from '../../../src/platform/time/clock.js';
+import { Rng } from '../../../src/store/base/rng.js';
 import { openLogStore, type RecoveredLog } from '../../../src/store/storage/log-recovery.js';
 import type {
   AppendItem,

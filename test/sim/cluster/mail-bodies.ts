@@ -2,7 +2,7 @@
 // while one member's value file fails, rots or runs out of space. Every reply must match a model,
 // every member must recover by itself, and no block may leak.
 
-import { UnreadableValueError } from '../../../src/base/value-storage.js';
+import { UnreadableValueError } from '../../../src/store/base/value-storage.js';
 import type { ExternalValues } from '../../../src/store/keyspace/external-values.js';
 import { BaseRun } from './base-run.js';
 import { type EpisodeContext, expect, failureOf, ScriptedClient, until } from './episode.js';

@@ -1,12 +1,16 @@
 // Keys and encrypted connections of simulated members. Nothing is encrypted: a key is a random
 // number, and each end of a connection is told the number of the other, as after a handshake.
 
-import type { Rng } from '../../../src/base/rng.js';
-import { sha256 } from '../../../src/platform/checksum.js';
-import type { Clock } from '../../../src/platform/clock.js';
-import { Liveness, type LivenessTarget, MainThreadTicks } from '../../../src/platform/liveness.js';
-import type { LinkIdentity, MemberKeys } from '../../../src/platform/member-keys.js';
-import type { LinkProof, MemberNet } from '../../../src/platform/member-net.js';
+import { sha256 } from '../../../src/platform/crypto/checksum.js';
+import type { Clock } from '../../../src/platform/time/clock.js';
+import type { Rng } from '../../../src/store/base/rng.js';
+import {
+  Liveness,
+  type LivenessTarget,
+  MainThreadTicks,
+} from '../../../src/store/platform/members/liveness.js';
+import type { LinkIdentity, MemberKeys } from '../../../src/store/platform/members/member-keys.js';
+import type { LinkProof, MemberNet } from '../../../src/store/platform/members/member-net.js';
 import type { SimConnection } from './connection.js';
 import type { Actor } from './events.js';
 import type { SimNet } from './net.js';

@@ -2,8 +2,8 @@
 // complete and in order, or the connection breaks. Data sent on a cut path waits, as lost segments
 // are retransmitted, until the sender gives up. connection.ts has the two ends of a connection.
 
-import type { Rng } from '../../../src/base/rng.js';
-import type { Connection, Listener, Net } from '../../../src/platform/net.js';
+import type { Connection, Listener, Net } from '../../../src/platform/network/net.js';
+import type { Rng } from '../../../src/store/base/rng.js';
 import { CLIENT_SUBNET, SimConnection } from './connection.js';
 import type { Actor, Events } from './events.js';
 

@@ -1,7 +1,7 @@
 // The last observed state of one node: the terms of its log by index, and its counters. Events that
 // changed none of these need no checks.
 
-import type { LoggedRecord } from '../../../src/base/log-entry.js';
+import type { LoggedRecord } from '../../../src/store/base/log-entry.js';
 import type { Entry, Membership, Role } from '../../../src/store/raft/types.js';
 import type { GroupParts } from '../../../src/store/replica/assemble.js';
 

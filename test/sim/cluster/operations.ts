@@ -1,7 +1,7 @@
 // The operations of clients. Each write contains a number that no other write has, so that it can
 // be found in the log. Its reply is compared with that of a sequential replay.
 
-import type { Rng } from '../../../src/base/rng.js';
+import type { Rng } from '../../../src/store/base/rng.js';
 import { USER_PASSWORD } from './node-config.js';
 import type { Feature, WorkloadOptions } from './options.js';
 

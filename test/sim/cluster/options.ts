@@ -1,7 +1,7 @@
 // What a seed determines. First it draws the configuration (swarm testing: which faults exist, how
 // large the group is, how small its limits are), then the run.
 
-import type { Rng } from '../../../src/base/rng.js';
+import type { Rng } from '../../../src/store/base/rng.js';
 import {
   REPLICATION_LIMITS,
   type ReplicationLimits,

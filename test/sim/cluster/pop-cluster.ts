@@ -1,10 +1,10 @@
 // What the profiles `pops` and `pop-rules` share: a shard of three members with `reliable_pops`,
 // and a second shard to which its slots can migrate.
 
-import { keySlot } from '../../../src/base/key-slot.js';
-import type { Platform } from '../../../src/platform/platform.js';
+import { keySlot } from '../../../src/base/protocol/key-slot.js';
 import { ListValue } from '../../../src/store/keyspace/list.js';
 import { Machine } from '../../../src/store/machine/machine.js';
+import type { Platform } from '../../../src/store/platform/platform.js';
 import { loadOwnData } from '../../../src/store/replica/boot/own-data.js';
 import { restoreBackup } from '../../../src/store/replica/boot/restore.js';
 import { allCommands } from '../../../src/store/server/commands/registry.js';

@@ -3,7 +3,7 @@
 // - An element is delivered again only if a fault hit the member that delivered it.
 // - A deleted element does not come back.
 
-import type { Rng } from '../../../src/base/rng.js';
+import type { Rng } from '../../../src/store/base/rng.js';
 import type { Operation } from './client.js';
 import type { SimHost } from './host.js';
 import type { Command, OperationPlan } from './operations.js';

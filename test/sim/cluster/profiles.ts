@@ -1,6 +1,6 @@
 // A profile narrows what a seed draws (options.ts) to a schedule that finds one kind of bug.
 
-import type { Rng } from '../../../src/base/rng.js';
+import type { Rng } from '../../../src/store/base/rng.js';
 import { drawSwarm, type Feature, type Options, pick, type WorkloadOptions } from './options.js';
 import { REPLICATED_LAYOUTS, ZONE_LAYOUTS } from './zone-layouts.js';
 

@@ -1,10 +1,10 @@
 // TLS between simulated shards. Nothing is encrypted: in the handshake, the dialer sends the hash
 // of its key, and the acceptor returns the hash if it has that key.
 
-import { sha256 } from '../../../src/platform/checksum.js';
-import { ConnectionWrapper } from '../../../src/platform/connection-wrapper.js';
-import type { Connection } from '../../../src/platform/net.js';
-import type { PskTls } from '../../../src/platform/psk-tls.js';
+import { sha256 } from '../../../src/platform/crypto/checksum.js';
+import type { Connection } from '../../../src/platform/network/net.js';
+import { ConnectionWrapper } from '../../../src/store/platform/connections/connection-wrapper.js';
+import type { PskTls } from '../../../src/store/platform/connections/psk-tls.js';
 
 const HASH_LENGTH = 64;
 

@@ -2,8 +2,8 @@
 // rebalancer in charge. Operators interfere at the worst moments, and the rebalancer's messages are
 // delayed and duplicated. Afterwards the cluster must become even, and then shrink to one shard.
 
-import { SLOTS as SLOT_COUNT } from '../../../src/base/key-slot.js';
-import { pause } from '../../../src/platform/deadline.js';
+import { SLOTS as SLOT_COUNT } from '../../../src/base/protocol/key-slot.js';
+import { pause } from '../../../src/platform/time/deadline.js';
 import {
   hasWork,
   type RebalancePolicy,

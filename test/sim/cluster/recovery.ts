@@ -3,7 +3,7 @@
 // than a replica's lag is either intact or in a slot that is reported as lost, and the old voters
 // stay fenced.
 
-import { parseSlots } from '../../../src/base/key-slot.js';
+import { parseSlots } from '../../../src/base/protocol/key-slot.js';
 import { expect, OK, partitionHosts } from './episode.js';
 import type { SimHost } from './host.js';
 import {

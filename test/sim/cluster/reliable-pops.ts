@@ -2,7 +2,7 @@
 // restarted, a slot migrates, and the store fills up. pop-ledger.ts accounts for each element, in
 // the final state and in a restore.
 
-import { Rng } from '../../../src/base/rng.js';
+import { Rng } from '../../../src/store/base/rng.js';
 import { NODE } from '../../../src/store/machine/acl/users.js';
 import { ServerPort } from '../../../src/store/replica/server-port.js';
 import { InternalWrite } from '../../../src/store/server/internal-write.js';

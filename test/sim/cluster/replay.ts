@@ -3,7 +3,7 @@
 // should have received.
 
 import { FULL_STORE_LEVEL, PINNED_WATCHES_LEVEL } from '../../../src/base/feature-levels.js';
-import type { LogRecord, OriginRun } from '../../../src/base/log-entry.js';
+import type { LogRecord, OriginRun } from '../../../src/store/base/log-entry.js';
 import { keyspaceDigest } from '../../../src/store/commands/digest.js';
 import { EVICT, evict } from '../../../src/store/commands/eviction.js';
 import { noPermission, noPermissionInExec } from '../../../src/store/commands/permissions.js';

@@ -1,6 +1,6 @@
 // A simulated scratch file. It shares the free space of its disk, and has faults of its own.
 
-import type { ScratchFile } from '../../../src/platform/scratch-file.js';
+import type { ScratchFile } from '../../../src/platform/files/scratch-file.js';
 
 export interface ScratchFaults {
   /** Bytes until the device is full; Infinity for no limit. */

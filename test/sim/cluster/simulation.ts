@@ -3,9 +3,9 @@
 // Then all is healed, and all members must become equal. Everything is drawn from the seed.
 
 import { OperationalError } from '../../../src/base/errors.js';
-import { Rng } from '../../../src/base/rng.js';
 import type { LogFields } from '../../../src/observe/logger.js';
 import { readLuaBinary } from '../../../src/platform/lua-binary.js';
+import { Rng } from '../../../src/store/base/rng.js';
 import { allMembers, membershipOf } from '../../../src/store/raft/membership.js';
 import type { Membership } from '../../../src/store/raft/types.js';
 import { type FaultAtlas, mayDamage } from './atlas.js';

@@ -1,7 +1,7 @@
 // The client workload of the `slots` profile, and its final checks: no acknowledged write is lost
 // or applied twice, no read is stale, and no shard exposes a key that it does not own.
 
-import type { Rng } from '../../../src/base/rng.js';
+import type { Rng } from '../../../src/store/base/rng.js';
 import { dataCommands } from '../../../src/store/commands/registry.js';
 import type { GroupParts } from '../../../src/store/replica/assemble.js';
 import { fixtureFor, randomCall, WRITE_COMMANDS } from '../../harness/every-write.js';

@@ -1,7 +1,7 @@
 // Scripted episodes that follow the faults in some `slots` runs, because random faults rarely
 // produce them: a partition just before or after a migration decision, and a shard restore.
 
-import type { Rng } from '../../../src/base/rng.js';
+import type { Rng } from '../../../src/store/base/rng.js';
 import { restoreBackup } from '../../../src/store/replica/boot/restore.js';
 import { allCommands } from '../../../src/store/server/commands/registry.js';
 import {

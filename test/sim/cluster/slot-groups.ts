@@ -1,7 +1,7 @@
 // The shards of the profile `slots`: what their members have applied, and who owned which slot
 // when.
 
-import { keySlot } from '../../../src/base/key-slot.js';
+import { keySlot } from '../../../src/base/protocol/key-slot.js';
 import type { GroupParts } from '../../../src/store/replica/assemble.js';
 import type { SimHost } from './host.js';
 import { RESP_PORT } from './node-config.js';

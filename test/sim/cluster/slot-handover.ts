@@ -1,8 +1,8 @@
 // Hooks into each step of a migration in the profile `slots`, to delay or drop it. Checks that a
 // target takes exactly the keys that the source had when it decided.
 
-import { keySlot } from '../../../src/base/key-slot.js';
-import { pause } from '../../../src/platform/deadline.js';
+import { keySlot } from '../../../src/base/protocol/key-slot.js';
+import { pause } from '../../../src/platform/time/deadline.js';
 import type { Keyspace } from '../../../src/store/keyspace/keyspace.js';
 import type { Value } from '../../../src/store/keyspace/value.js';
 import { Slots } from '../../../src/store/machine/sharding/slots.js';

@@ -4,7 +4,7 @@
 // and a digest mismatch at any snapshot fails the run. An operator also changes the key rules of
 // the scripts' keys, at any shard, and all members must end up with the same rules.
 
-import { hexadecimal } from '../../../src/base/sha1.js';
+import { hexadecimal } from '../../../src/store/base/sha1.js';
 import { keyspaceDigest } from '../../../src/store/commands/digest.js';
 import { work } from '../../../src/store/keyspace/work.js';
 import type { Machine } from '../../../src/store/machine/machine.js';

@@ -9,7 +9,7 @@
 //   read was sent and the read's own return. At a lone member keys may have expired since then, up
 //   to the time of the next write.
 
-import type { LogRecord } from '../../../src/base/log-entry.js';
+import type { LogRecord } from '../../../src/store/base/log-entry.js';
 import { isDefinite } from '../../harness/definite-errors.js';
 import type { Operation } from './client.js';
 import { read as asRead, MOSTLY_READING } from './operations.js';

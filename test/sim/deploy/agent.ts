@@ -10,8 +10,8 @@ import { PassThrough } from 'node:stream';
 import timers from 'node:timers/promises';
 import * as zlib from 'node:zlib';
 import { build } from 'rolldown';
-import type { DataPaths } from '../../../src/cli/deploy/data-protocol.js';
 import type { Endpoint } from '../../../src/config/endpoint.js';
+import type { DataPaths } from '../../../src/deploy/data-protocol.js';
 import { packagePath } from '../../../src/platform/process.js';
 import { DATA_FILE, summaryOf } from './data.js';
 import { ModelFiles } from './file-system.js';
@@ -20,7 +20,7 @@ import { runOnHost } from './programs.js';
 import type { ModelSite } from './site.js';
 
 const { output } = await build({
-  input: packagePath('src/cli/deploy/agent/main.ts'),
+  input: packagePath('src/deploy/agent/main.ts'),
   platform: 'node',
   external: /(?:data-summary|port-probe)\.js$/,
   output: { format: 'cjs' },

@@ -1,7 +1,7 @@
 // Answers the commands that `deploy` sends to a store node, from the state of a model site.
 
-import { configStatusFields } from '../../../src/base/config-status.js';
-import { SLOTS } from '../../../src/base/key-slot.js';
+import { SLOTS } from '../../../src/base/protocol/key-slot.js';
+import { configStatusFields } from '../../../src/base/reports/config-status.js';
 import { NodeTimeoutError } from '../../../src/cli/admin/errors.js';
 import type { NodeAddress, NodeCredentials } from '../../../src/cli/admin/node-client.js';
 import { atlasSettings } from '../../../src/store/settings/atlas-settings.js';

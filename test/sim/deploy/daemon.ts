@@ -1,16 +1,16 @@
 // A model of a running helios-atlasd or helios-smtp: what it has read, and how far it has started.
 
 import { createHash } from 'node:crypto';
-import { CONFIG_IN_EFFECT, type ConfigStatus } from '../../../src/base/config-status.js';
 import { featureLevelOf } from '../../../src/base/feature-levels.js';
-import { NodeSettings } from '../../../src/cli/deploy/node-settings.js';
+import { CONFIG_IN_EFFECT, type ConfigStatus } from '../../../src/base/reports/config-status.js';
+import { NodeSettings } from '../../../src/deploy/node-settings.js';
 import {
   configFileOf,
   type FileSet,
   type ServiceName,
   textIn,
   USERS_FILE,
-} from '../../../src/cli/deploy/protocol.js';
+} from '../../../src/deploy/protocol.js';
 import { atlasSettings } from '../../../src/store/settings/atlas-settings.js';
 import type { ModelHost } from './host.js';
 

@@ -1,8 +1,8 @@
 // The programs that the agent runs on a model host. Each returns its output, or throws it.
 
 import { basename, dirname, resolve } from 'node:path';
-import { locationProblem } from '../../../src/base/backup-location.js';
-import type { ProgramResult, ServiceName } from '../../../src/cli/deploy/protocol.js';
+import { locationProblem } from '../../../src/base/addresses/backup-location.js';
+import type { ProgramResult, ServiceName } from '../../../src/deploy/protocol.js';
 import { DESCRIPTION, isBackupName } from '../../../src/store/backup/names.js';
 import { ModelFiles } from './file-system.js';
 import type { ModelHost } from './host.js';

@@ -1,6 +1,6 @@
 // Seeded choices.
 
-import type { Rng } from '../../../src/base/rng.js';
+import type { Rng } from '../../../src/store/base/rng.js';
 
 export class Chance {
   readonly #rng: Rng;

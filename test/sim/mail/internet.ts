@@ -1,8 +1,8 @@
 // What mail nodes reach over the network: DNS, the providers' hosts, and a webhook endpoint.
 
-import type { SocketTarget } from '../../../src/platform/dial.js';
-import type { Dns, DnsResolverOptions } from '../../../src/platform/dns.js';
-import type { HttpCall, HttpReply } from '../../../src/platform/http-client.js';
+import type { SocketTarget } from '../../../src/mail/platform/dial.js';
+import type { Dns, DnsResolverOptions } from '../../../src/mail/platform/dns.js';
+import type { HttpCall, HttpReply } from '../../../src/platform/http/http-client.js';
 import type { SimLoop } from '../runtime/loop.js';
 import type { SimProcess } from '../runtime/process.js';
 import { Chance } from './chance.js';

@@ -2,7 +2,7 @@
 
 import type { NodeListener } from '../../../src/mail/node/maintenance-mode.js';
 import type { Reception } from '../../../src/mail/receive/reception.js';
-import { pause } from '../../../src/platform/deadline.js';
+import { pause } from '../../../src/platform/time/deadline.js';
 import { type DirectClientOptions, DirectSmtpClient } from '../../harness/direct-smtp.js';
 import type { SimProcess } from '../runtime/process.js';
 

@@ -3,10 +3,10 @@
 import { sign } from 'node:crypto';
 import type { MailFiles } from '../../../src/mail/node/mail-service.js';
 import { SmtpNode } from '../../../src/mail/node/node.js';
-import type { MailPlatform } from '../../../src/mail/platform.js';
+import type { SocketTarget } from '../../../src/mail/platform/dial.js';
+import type { MailPlatform } from '../../../src/mail/platform/mail-platform.js';
 import { formatText, type LogFields, type Logger } from '../../../src/observe/logger.js';
-import { pause } from '../../../src/platform/deadline.js';
-import type { SocketTarget } from '../../../src/platform/dial.js';
+import { pause } from '../../../src/platform/time/deadline.js';
 import type { SimLoop } from '../runtime/loop.js';
 import { SimProcess } from '../runtime/process.js';
 import type { SimStore } from '../runtime/store.js';

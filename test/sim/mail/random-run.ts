@@ -1,7 +1,7 @@
 // Derives a whole run from a seed: a site, its mail, and a random selection of faults. Each seed
 // enables only some kinds of fault, so that the checks have few exceptions to grant.
 
-import { Rng } from '../../../src/base/rng.js';
+import { Rng } from '../../../src/store/base/rng.js';
 import { CALL_FAULTS } from '../runtime/store-link.js';
 import { Chance } from './chance.js';
 import { tellLongOutage } from './long-outage.js';

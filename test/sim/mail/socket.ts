@@ -1,8 +1,8 @@
 // A simulated TCP connection from a mail node to a receiver.
 
 import { Duplex } from 'node:stream';
-import type { Timer } from '../../../src/platform/clock.js';
-import type { DialedSocket } from '../../../src/platform/dial.js';
+import type { DialedSocket } from '../../../src/mail/platform/dial.js';
+import type { Timer } from '../../../src/platform/time/clock.js';
 import type { SimProcess } from '../runtime/process.js';
 
 /** The receiver's side. Texts are latin1. */

@@ -1,7 +1,7 @@
 // One simulated member: a core, its disk, and the work a driver does between them, in the required
 // order. It reaches everything else through `World`.
 
-import { Rng } from '../../../src/base/rng.js';
+import { Rng } from '../../../src/store/base/rng.js';
 import { RaftCore } from '../../../src/store/raft/core.js';
 import type { Message } from '../../../src/store/raft/messages.js';
 import type { Ready } from '../../../src/store/raft/ready.js';

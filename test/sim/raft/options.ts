@@ -1,7 +1,7 @@
 // What a seed determines. The group, its limits and the kinds of faults are drawn first (swarm
 // testing), so that some runs have, for example, only pauses, and others all faults at once.
 
-import type { Rng } from '../../../src/base/rng.js';
+import type { Rng } from '../../../src/store/base/rng.js';
 import type { RaftConfig } from '../../../src/store/raft/types.js';
 
 /** Simulated time units per tick. */

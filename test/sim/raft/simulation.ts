@@ -2,9 +2,9 @@
 // everything is healed and the group must recover. Everything is drawn from the seed, so two runs
 // of a seed are identical.
 
+import { Heap } from '../../../src/base/collections/heap.js';
 import { FLOOR_LEVEL } from '../../../src/base/feature-levels.js';
-import { Heap } from '../../../src/base/heap.js';
-import { Rng } from '../../../src/base/rng.js';
+import { Rng } from '../../../src/store/base/rng.js';
 import { membershipOf } from '../../../src/store/raft/membership.js';
 import type { Message } from '../../../src/store/raft/messages.js';
 import { NO_ROSTER } from '../../../src/store/raft/roster.js';

@@ -5,8 +5,8 @@ import crypto from 'node:crypto';
 import dns from 'node:dns';
 import { syncBuiltinESMExports } from 'node:module';
 import net from 'node:net';
-import { systemClock } from '../../../src/platform/clock.js';
-import { systemEntropy } from '../../../src/platform/entropy.js';
+import { systemEntropy } from '../../../src/platform/crypto/entropy.js';
+import { systemClock } from '../../../src/platform/time/clock.js';
 import type { SimLoop } from './loop.js';
 
 type Replacement = readonly [owner: object, name: string, replacement: unknown];

@@ -2,9 +2,9 @@
 // simulated time, and the promises and streams that one event starts settle before the next runs.
 
 import { createHash } from 'node:crypto';
-import { Heap } from '../../../src/base/heap.js';
-import { Rng } from '../../../src/base/rng.js';
-import type { Timer } from '../../../src/platform/clock.js';
+import { Heap } from '../../../src/base/collections/heap.js';
+import type { Timer } from '../../../src/platform/time/clock.js';
+import { Rng } from '../../../src/store/base/rng.js';
 
 /** The wall clock at the start of a simulation: 2030-01-01T00:00:00Z. */
 export const EPOCH = 1_893_456_000_000;

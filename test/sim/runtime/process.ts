@@ -1,8 +1,8 @@
 // One run of a simulated program: its clock and randomness. It can freeze and crash. Everything
 // that reaches it from outside goes through receive(), so that it stops with its timers.
 
-import type { Clock, Timer } from '../../../src/platform/clock.js';
-import type { Entropy } from '../../../src/platform/entropy.js';
+import type { Entropy } from '../../../src/platform/crypto/entropy.js';
+import type { Clock, Timer } from '../../../src/platform/time/clock.js';
 import { entropyFrom } from '../cluster/entropy.js';
 import { EPOCH, type EventOwner, type LoopEvent, type SimLoop } from './loop.js';
 

@@ -4,7 +4,7 @@
 import { EventEmitter } from 'node:events';
 import type { RedisOptions } from 'ioredis';
 import type { RedisClient, StoreValue } from '../../../src/client/jobs/store.js';
-import type { Timer } from '../../../src/platform/clock.js';
+import type { Timer } from '../../../src/platform/time/clock.js';
 import type { SimProcess } from './process.js';
 import { type WireReply, withStrings } from './store.js';
 

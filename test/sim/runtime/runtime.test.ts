@@ -2,7 +2,7 @@
 
 import { expect, it } from 'vitest';
 import { RedisJobStore } from '../../../src/client/jobs/store.js';
-import { systemClock } from '../../../src/platform/clock.js';
+import { systemClock } from '../../../src/platform/time/clock.js';
 import { isolated } from './isolation.js';
 import { SimLoop } from './loop.js';
 import { SimProcess } from './process.js';

@@ -2,7 +2,7 @@
 // order, as TCP does, so a request or a reply is lost only together with its connection.
 
 import type { Redis, RedisOptions } from 'ioredis';
-import type { Rng } from '../../../src/base/rng.js';
+import type { Rng } from '../../../src/store/base/rng.js';
 import type { SimProcess } from './process.js';
 import { SimRedis, type StoreSocket } from './redis-client.js';
 import type { SimStore, WireReply } from './store.js';

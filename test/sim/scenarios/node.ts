@@ -3,7 +3,7 @@
 // flushed and, of the rest, as many records as the scenario says.
 
 import { FLOOR_LEVEL } from '../../../src/base/feature-levels.js';
-import { Rng } from '../../../src/base/rng.js';
+import { Rng } from '../../../src/store/base/rng.js';
 import { RaftCore } from '../../../src/store/raft/core.js';
 import { allMembers } from '../../../src/store/raft/membership.js';
 import type { Message } from '../../../src/store/raft/messages.js';

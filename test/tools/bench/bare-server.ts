@@ -7,9 +7,9 @@
 
 import { fdatasync, openSync, writeSync } from 'node:fs';
 import { parseArgs } from 'node:util';
-import { systemKeys } from '../../../src/platform/member-keys.js';
-import { TlsMemberNet } from '../../../src/platform/member-net.js';
-import { type Connection, tcp } from '../../../src/platform/net.js';
+import { type Connection, tcp } from '../../../src/platform/network/net.js';
+import { systemKeys } from '../../../src/store/platform/members/member-keys.js';
+import { TlsMemberNet } from '../../../src/store/platform/members/member-net.js';
 import { Gathering } from '../../../src/store/replica/gathering.js';
 
 const HOST = '127.0.0.1';

@@ -1,7 +1,7 @@
 // `npm run bench -- --only flush`: memory retained after large values. Writes and reads values of
 // up to 3 MB, deletes them, and compares each node before and after.
 
-import { parseInfo } from '../../../src/base/info-reply.js';
+import { parseInfo } from '../../../src/base/protocol/info-reply.js';
 import type { Daemon } from '../../harness/daemon.js';
 import { ask, RespClient } from '../../harness/resp-client.js';
 import { sleep } from '../../harness/waiting.js';

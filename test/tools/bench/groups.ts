@@ -12,7 +12,7 @@
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { Cluster as ClusterClient, Redis } from 'ioredis';
-import { keySlot, SLOTS } from '../../../src/base/key-slot.js';
+import { keySlot, SLOTS } from '../../../src/base/protocol/key-slot.js';
 import { JobQueue } from '../../../src/client/jobs/queue.js';
 import { RedisJobStore } from '../../../src/client/jobs/store.js';
 import { Cluster } from '../../harness/cluster.js';

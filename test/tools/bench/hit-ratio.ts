@@ -2,7 +2,7 @@
 // HELIOS_REDIS_SERVER with as many keys. The client stores each key that it misses.
 
 import { rmSync } from 'node:fs';
-import { Rng } from '../../../src/base/rng.js';
+import { Rng } from '../../../src/store/base/rng.js';
 import { Cluster } from '../../harness/cluster.js';
 import { RedisServer } from '../../harness/redis-server.js';
 import { ask, infoAt, RespClient } from '../../harness/resp-client.js';

@@ -2,7 +2,7 @@
 // searched. `--only history/PART` selects one of PARTS.
 
 import { join } from 'node:path';
-import { parseInfo } from '../../../src/base/info-reply.js';
+import { parseInfo } from '../../../src/base/protocol/info-reply.js';
 import {
   connectStore,
   type StoreConnection,

@@ -5,7 +5,7 @@ import { X509Certificate } from 'node:crypto';
 import { once } from 'node:events';
 import { type ConnectionOptions, connect } from 'node:tls';
 import { Redis } from 'ioredis';
-import { createCa, issueCertificate } from '../../../src/cli/init/certificates.js';
+import { createCa, issueCertificate } from '../../../src/deploy/init/certificates.js';
 import type { Sink } from '../../e2e/smtp/next-hop.js';
 import { ObjectStore } from '../../harness/object-store.js';
 import { BRIDGE_ADDRESS } from './emulator.js';

@@ -1,7 +1,7 @@
 // Generates the tables, messages and next-hop replies of one differential run from a seed. It
 // avoids the deliberate differences in docs/migrate/postfix.md.
 
-import { Rng } from '../../../src/base/rng.js';
+import { Rng } from '../../../src/store/base/rng.js';
 import type { MessageOptions } from '../../e2e/smtp/client.js';
 import type { Script } from '../../e2e/smtp/provider.js';
 

@@ -4,7 +4,7 @@
 import assert from 'node:assert/strict';
 import { existsSync, readFileSync } from 'node:fs';
 import { parseArgs } from 'node:util';
-import { Rng } from '../../../src/base/rng.js';
+import { Rng } from '../../../src/store/base/rng.js';
 import { incrName } from '../../../src/store/storage/manifest.js';
 import { RING_NAME } from '../../../src/store/storage/ring/frame.js';
 import { scanRing } from '../../../src/store/storage/ring/scan-ring.js';

@@ -64,7 +64,7 @@ function simulatorDrills(seed: number): Drill[] {
 function faultDrills(seed: number): Drill[] {
   return [
     ...inArea(
-      ['src/store/storage', 'src/platform/disk.ts'],
+      ['src/store/storage', 'src/platform/files/disk.ts'],
       tool(`power-cuts --seed ${seed}`, 12, { name: 'power-cuts-long', needs: [ROOT, XFSPROGS] }),
     ),
     ...inArea(
@@ -98,13 +98,7 @@ function faultDrills(seed: number): Drill[] {
       }),
     ),
     ...inArea(
-      [
-        'src/cli/deploy',
-        'src/cli/init',
-        'src/cli/restore',
-        'docs/deploy',
-        'docs/operate/backup.md',
-      ],
+      ['src/deploy', 'src/cli/restore', 'docs/deploy', 'docs/operate/backup.md'],
       tool('deploy', 55, { needs: [ROOT, OLD_BUILDS, DEBOOTSTRAP] }),
     ),
     ...inArea(

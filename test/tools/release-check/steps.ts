@@ -7,7 +7,7 @@ import { tool } from './tool-step.js';
 
 const EVERYTHING = ['.'];
 /** The source of the store, with the layers that it is built on. */
-const STORE = ['src/store', 'src/atlasd', 'src/base', 'src/platform'];
+const STORE = ['src/store', 'src/programs/atlasd', 'src/base', 'src/platform'];
 
 /** A test that CI skips in favor of a tool is not a gap, because that tool is a step too. */
 const CI_SKIPS = /^ci: skipped (?!.*npm run tool -- )/;

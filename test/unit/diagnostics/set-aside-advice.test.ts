@@ -1,7 +1,7 @@
 // Whether `doctor` and `recover` prefer a survivor's log to one that was set aside.
 
 import { expect, it } from 'vitest';
-import type { SetAsideLog } from '../../../src/base/set-aside-log.js';
+import type { SetAsideLog } from '../../../src/base/reports/set-aside-log.js';
 import { infoOf, type MemberView } from '../../../src/diagnostics/cluster-view.js';
 import { isAsNewAs } from '../../../src/diagnostics/set-aside-advice.js';
 

@@ -1,7 +1,7 @@
 // What `doctor` concludes from two surveys of all shards.
 
 import { expect, it } from 'vitest';
-import { parseSlots } from '../../../src/base/key-slot.js';
+import { parseSlots } from '../../../src/base/protocol/key-slot.js';
 import { peerFields } from '../../../src/diagnostics/cluster-view.js';
 import { persistentFindings, type ShardReport } from '../../../src/diagnostics/slot-findings.js';
 

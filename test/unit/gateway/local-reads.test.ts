@@ -2,7 +2,7 @@
 
 import { expect, it } from 'vitest';
 import { LocalReads } from '../../../src/gateway/local-reads.js';
-import { systemClock } from '../../../src/platform/clock.js';
+import { systemClock } from '../../../src/platform/time/clock.js';
 import type { Server } from '../../../src/store/server/server.js';
 
 it('yields to the event loop between slow pages of a scan', async () => {

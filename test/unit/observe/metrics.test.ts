@@ -2,7 +2,7 @@
 
 import { afterEach, describe, expect, it } from 'vitest';
 import { silentLogger } from '../../../src/observe/logger.js';
-import type { HttpListener } from '../../../src/platform/http.js';
+import type { HttpListener } from '../../../src/platform/http/http.js';
 import { listenMetrics, Metrics } from '../../../src/store/metrics/metrics.js';
 import { ErrorReply } from '../../../src/store/resp/reply.js';
 import { CommandStats } from '../../../src/store/server/monitoring/stats.js';

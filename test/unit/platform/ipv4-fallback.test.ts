@@ -1,7 +1,7 @@
 // Listening on `::` where the kernel has no IPv6.
 
 import { expect, it } from 'vitest';
-import { listenOrExplain, withIpv4Fallback } from '../../../src/platform/listen.js';
+import { listenOrExplain, withIpv4Fallback } from '../../../src/platform/network/listen.js';
 
 async function openWithoutIpv6({ host }: { host: string }): Promise<string> {
   if (host.includes(':')) throw Object.assign(new Error('no IPv6'), { code: 'EAFNOSUPPORT' });

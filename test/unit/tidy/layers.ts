@@ -12,6 +12,8 @@ export const MAY_IMPORT: Readonly<Record<string, string>> = {
   observe: 'base platform',
   config: 'base platform',
   service: SHARED,
+  'store/base': 'base',
+  'store/platform': 'base platform',
   'store/resp': 'base',
   'store/raft': 'base',
   'store/keyspace': 'base',
@@ -34,7 +36,8 @@ export const MAY_IMPORT: Readonly<Record<string, string>> = {
   'store/metrics': `store/server/server store/server/info/process store/server/info/sections
     store/server/sharding/cluster-view store/replica/group service base platform observe`,
   'store/discovery': `store/replica store/settings client/connection ${SHARED}`,
-  atlasd: `store/ gateway client/ service ${SHARED}`,
+  programs: `store/ gateway client/ service ${SHARED}`,
+  'client/platform': 'base platform',
   'client/calls': 'base platform client/jobs/store',
   'client/jobs': 'base platform client/calls',
   'client/limits': 'base platform client/calls client/jobs/store client/jobs/lua',
@@ -54,12 +57,12 @@ export const MAY_IMPORT: Readonly<Record<string, string>> = {
     mail/admin/ mail/limits/override-store mail/lists/suppression-store mail/address/login-scope diagnostics
     mail/address/suppression-entry mail/limits/usage service ${SHARED}`,
   // Only types, which a browser does not load.
-  dashboard: `base/advice-commands base/internal-names base/quantities base/sealed-request
-    base/rule-labels
-    base/inspection base/limit-usage base/rebalance-status gateway/api-types mail/history/history-types
+  dashboard: `base/reports/ base/protocol/internal-names base/text/quantities
+    base/protocol/sealed-request gateway/api-types mail/history/history-types
     mail/queue/mail-entry mail/list-types`,
-  cli: `client/calls store/backup store/settings diagnostics mail ${MAIL}`,
-  testing: `client/jobs store/machine store/server/commands/registry store/lua store/resp base
+  deploy: `cli client/calls store/backup store/settings diagnostics mail ${MAIL}`,
+  cli: `deploy client/calls store/backup store/settings diagnostics mail ${MAIL}`,
+  testing: `client/platform client/jobs store/machine store/server/commands/registry store/lua store/resp base
     platform`,
   'testing/cluster': `cli client/jobs/subscribers client/limits/counter-versions
     gateway/resp-pipeline
@@ -73,19 +76,20 @@ const EXCEPTIONS: Readonly<Record<string, string>> = {
   // The library embeds an SMTP node.
   'mail/shared-mail': 'mail/node',
   // These entry points wrap the bundled programs, and import only their types.
-  'testing/cluster/store-node': 'atlasd/program',
+  'testing/cluster/store-node': 'programs/atlasd/program',
   'testing/cluster/mail-node': 'mail/node/main mail/api/sending-api service/response',
+  'cli/admin/backup-keys': 'store/platform',
   // Restores a backup without a node.
-  'cli/restore/': `store/replica/boot/restore store/replica/boot/key-history
+  'cli/restore/': `store/platform store/replica/boot/restore store/replica/boot/key-history
     store/server/commands/registry store/storage/storage-errors store/storage/rdb/dump
     store/keyspace store/machine/machine store/machine/replay/protected-keys
     store/commands/keys/flushed-lists`,
   // Marks a data directory as unfinished while it copies a restore to a host.
-  'cli/deploy/host-data': 'store/storage/restore-mark',
+  'deploy/host-data': 'store/storage/restore-mark',
   // Reads which cluster a data directory belongs to, and its last write.
-  'cli/deploy/data-summary': 'store/storage',
+  'deploy/data-summary': 'store/storage',
   // Reads the data of other servers.
-  'cli/import/': 'store/storage store/keyspace store/commands store/resp',
+  'cli/import/': 'store/platform store/storage store/keyspace store/commands store/resp',
 };
 
 /** The layer of a file. The path may begin with `src/`. */
@@ -102,14 +106,16 @@ export function mayImport({ path }: { path: string }, target: string, typeOnly: 
     path.startsWith(`src/${start}`),
   );
   const rules = [MAY_IMPORT[layerOf(path)] ?? '', ...exceptions.map(([, more]) => more)];
+  const names = rules.flatMap((rule) => rule.split(/\s+/));
+  // A product has its own base/ and platform/, for what no other product needs.
+  const product = path.split('/')[1];
+  const own = ['base', 'platform'].filter((name) => names.includes(name));
   const file = target.replace(/^src\//, '').replace(/\.[jt]s$/, '');
-  return rules
-    .flatMap((rule) => rule.split(/\s+/))
-    .some((allowed) => {
-      if (allowed.endsWith('/') && file.startsWith(allowed)) return true;
-      // A type adds no code, so access to one file of a layer includes the types of the others.
-      return allowed === to || allowed === file || (typeOnly && layerOf(allowed) === to);
-    });
+  return [...names, ...own.map((name) => `${product}/${name}`)].some((allowed) => {
+    if (allowed.endsWith('/') && file.startsWith(allowed)) return true;
+    // A type adds no code, so access to one file of a layer includes the types of the others.
+    return allowed === to || allowed === file || (typeOnly && layerOf(allowed) === to);
+  });
 }
 
 /** The parts of store/server/ from the bottom up. Each imports only itself and those before it. */
@@ -129,7 +135,7 @@ const SERVER_PARTS = [
 
 /** The parts of mail/, from the bottom up. */
 const MAIL_PARTS = [
-  /^(?:lua\/|(?:keys|list-file|list-keys|list-types|platform|queue-layout|reply-causes|smtp-reply)\.ts)/,
+  /^(?:lua\/|platform\/|(?:keys|list-file|list-keys|list-types|queue-layout|reply-causes|smtp-reply)\.ts)/,
   /^address\//,
   /^message\//,
   /^history\//,

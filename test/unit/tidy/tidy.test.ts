@@ -159,9 +159,9 @@ describe('imports', () => {
     expect(users.filter(spells).map(({ path }) => path)).toEqual([]);
   });
 
-  it('of the level package occur only in platform/key-value', () => {
+  it('of the level package occur only in store/platform/key-value', () => {
     const wrong = (specifier: string, source: Source): boolean =>
-      specifier === 'level' && source.path !== 'src/platform/key-value.ts';
+      specifier === 'level' && source.path !== 'src/store/platform/key-value.ts';
     expect(importViolations(src, wrong)).toEqual([]);
   });
 });
@@ -170,12 +170,12 @@ describe('imports', () => {
 const MAY_USE_SYSTEM = [
   // Only for the types of an application's requests.
   /^src\/client\/limits\/middleware\.ts$/,
-  /^src\/platform\//,
+  /^src\/(?:\w+\/)?platform\//,
   // Separate programs that talk to Helios like any client.
   /^src\/client\/connection\//,
   // Has its own rule below.
   /^src\/mail\//,
-  /^src\/cli\//,
+  /^src\/(?:cli|deploy)\//,
   /^src\/testing\/cluster\//,
   // Runs in a browser.
   /^src\/dashboard\//,
@@ -232,9 +232,9 @@ describe('modules outside platform/', () => {
 
 /** The parts of mail/ that the mail simulator does not run. Paths are relative to src/mail/. */
 const NOT_SIMULATED = [
-  /^(?:proxy|policy|status|settings|receive\/adapter)\//,
+  /^(?:platform|proxy|policy|status|settings|receive\/adapter)\//,
   // The entry points, and what they pass to a node.
-  /^(?:node\/main|shared-mail|platform|telemetry\/mail-log-lines)\.ts$/,
+  /^(?:node\/main|shared-mail|telemetry\/mail-log-lines)\.ts$/,
   // TLS, and what only works over it: DANE and OAuth.
   /^deliver\/(?:dns\/secure-dns|routing\/oauth|routing\/refresh-tokens)\.ts$/,
   // Reads a file.
@@ -463,7 +463,7 @@ describe('the checks themselves', () => {
     expect(mayImport(source, 'src/store/replica/group.js', false)).toBe(true);
     expect(mayImport(source, 'src/store/replica/replica.js', false)).toBe(false);
     expect(
-      mayImport({ ...source, path: 'src/store/raft/x.ts' }, 'src/platform/disk.js', true),
+      mayImport({ ...source, path: 'src/store/raft/x.ts' }, 'src/platform/files/disk.js', true),
     ).toBe(false);
     expect(
       mayImport(

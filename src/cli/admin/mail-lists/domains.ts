@@ -1,9 +1,9 @@
 // `smtp domains`: manages the DKIM keys that all mail nodes share, and checks the DNS records.
 
 import { readFileSync } from 'node:fs';
-import { actionText } from '../../../base/audit-text.js';
-import { concurrencyLimit } from '../../../base/concurrency-limit.js';
-import { asciiText } from '../../../base/text-encoding.js';
+import { concurrencyLimit } from '../../../base/async/concurrency-limit.js';
+import { actionText } from '../../../base/reports/audit-text.js';
+import { asciiText } from '../../../base/text/text-encoding.js';
 import {
   addDomain,
   parseSendingDomain,

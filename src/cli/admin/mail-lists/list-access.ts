@@ -1,14 +1,14 @@
 // Opens the shared mail lists for a subcommand: the store, the secret, and the nodes that follow.
 
 import { readFileSync } from 'node:fs';
-import { asciiText } from '../../../base/text-encoding.js';
+import { asciiText } from '../../../base/text/text-encoding.js';
 import { lookAtCluster } from '../../../client/coordination/cluster.js';
 import { InvalidValue } from '../../../config/problem.js';
 import type { ListAccess, SealedAccess } from '../../../mail/admin/list-access.js';
 import { FlushMarkers } from '../../../mail/lists/flush-markers.js';
 import { SealedStore } from '../../../mail/lists/sealed-store.js';
 import { listSecrets, Sealer } from '../../../mail/lists/sealing.js';
-import { systemClock } from '../../../platform/clock.js';
+import { systemClock } from '../../../platform/time/clock.js';
 import { CliError, withCliError } from '../errors.js';
 import { mailKeyPrefix } from '../mail-nodes.js';
 import type { CliSession } from '../session.js';

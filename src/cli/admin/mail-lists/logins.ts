@@ -1,7 +1,7 @@
 // `smtp logins`: manages the SMTP logins that all mail nodes share.
 
-import { actionText } from '../../../base/audit-text.js';
-import { pluralize } from '../../../base/quantities.js';
+import { actionText } from '../../../base/reports/audit-text.js';
+import { pluralize } from '../../../base/text/quantities.js';
 import type { SealedAccess } from '../../../mail/admin/list-access.js';
 import {
   addLogin,

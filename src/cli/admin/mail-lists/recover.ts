@@ -1,11 +1,11 @@
 // `smtp recover`: has the mail nodes write back the logins and keys that the store has lost,
 // restores flushed mail data from a backup, or accepts the loss.
 
-import { actionText } from '../../../base/audit-text.js';
+import { actionText } from '../../../base/reports/audit-text.js';
 import { listKeys } from '../../../mail/list-keys.js';
 import { describeLoss, FLUSH_ADVICE } from '../../../mail/lists/flush-markers.js';
 import { recoverFromNodes } from '../../../mail/lists/recovery.js';
-import { systemClock } from '../../../platform/clock.js';
+import { systemClock } from '../../../platform/time/clock.js';
 import type { RestorePoint } from '../../../store/backup/moment.js';
 import { IDENTITY_OPTION } from '../backup-keys.js';
 import { withReadableBackups } from '../backup-source.js';

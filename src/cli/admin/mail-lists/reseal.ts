@@ -1,7 +1,7 @@
 // `smtp reseal`: encrypts the logins, domains and settings with the first lists.secret.
 
-import { actionText } from '../../../base/audit-text.js';
-import { pluralize } from '../../../base/quantities.js';
+import { actionText } from '../../../base/reports/audit-text.js';
+import { pluralize } from '../../../base/text/quantities.js';
 import { lookAtCluster } from '../../../client/coordination/cluster.js';
 import { policyPrefix } from '../../../client/coordination/refusals.js';
 import { prepareChange } from '../../../mail/admin/list-access.js';

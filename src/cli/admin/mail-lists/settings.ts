@@ -2,8 +2,8 @@
 
 import { readFileSync } from 'node:fs';
 import { Document } from 'yaml';
-import { actionText } from '../../../base/audit-text.js';
-import { decodeText } from '../../../base/text-encoding.js';
+import { actionText } from '../../../base/reports/audit-text.js';
+import { decodeText } from '../../../base/text/text-encoding.js';
 import type { SealedAccess } from '../../../mail/admin/list-access.js';
 import {
   addRevision,
@@ -22,7 +22,7 @@ import {
 } from '../../../mail/lists/settings-record.js';
 import { removedRules } from '../../../mail/settings/removed-rules.js';
 import { parseSharedSettings } from '../../../mail/settings/shared-settings.js';
-import { pause } from '../../../platform/deadline.js';
+import { pause } from '../../../platform/time/deadline.js';
 import { CliError, withCliError } from '../errors.js';
 import { NAMESPACE } from '../mail-nodes.js';
 import { type Answer, type CliCall, STATUS, type Subcommand } from '../subcommand.js';

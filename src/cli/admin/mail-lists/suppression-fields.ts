@@ -4,7 +4,7 @@
 import { parseLoginScope } from '../../../mail/address/login-scope.js';
 import { SUPPRESSION_SOURCES } from '../../../mail/address/suppression-entry.js';
 import type { Suppression } from '../../../mail/list-types.js';
-import { parseIsoTime } from '../../../platform/iso-time.js';
+import { parseIsoTime } from '../../../platform/time/iso-time.js';
 
 export type SuppressionDetails = Pick<Suppression, 'reason'> &
   Partial<Pick<Suppression, 'source' | 'addedAt' | 'expiresAt' | 'login'>>;

@@ -2,7 +2,7 @@
 // spreadsheets, and writes CSV.
 
 import { CsvError, parse } from 'csv-parse/sync';
-import { decodeTextLossily, REPLACEMENT_CHARACTER } from '../../../base/text-encoding.js';
+import { decodeTextLossily, REPLACEMENT_CHARACTER } from '../../../base/text/text-encoding.js';
 import { parseAddress } from '../../../mail/address/mailbox.js';
 import type { LineWarning } from '../../../mail/list-file.js';
 import type { Suppression } from '../../../mail/list-types.js';

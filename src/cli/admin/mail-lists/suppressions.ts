@@ -3,9 +3,9 @@
 import { readFile } from 'node:fs/promises';
 import { buffer } from 'node:stream/consumers';
 import { InvalidArgumentError } from 'commander';
-import { actionText } from '../../../base/audit-text.js';
 import { reasonOf } from '../../../base/errors.js';
-import { countText, pluralize } from '../../../base/quantities.js';
+import { actionText } from '../../../base/reports/audit-text.js';
+import { countText, pluralize } from '../../../base/text/quantities.js';
 import { NO_LOGIN, parseLoginScope } from '../../../mail/address/login-scope.js';
 import { EVERYBODY, SUPPRESSION_SOURCES } from '../../../mail/address/suppression-entry.js';
 import {

@@ -1,7 +1,7 @@
 // `smtp token`: prints a token with which the dashboard or a program changes logins and domains.
 
-import { actionText } from '../../../base/audit-text.js';
-import { formatDuration } from '../../../base/quantities.js';
+import { actionText } from '../../../base/reports/audit-text.js';
+import { formatDuration } from '../../../base/text/quantities.js';
 import { issueToken } from '../../../mail/admin/token.js';
 import { NAMESPACE } from '../mail-nodes.js';
 import type { Flags, Subcommand } from '../subcommand.js';

@@ -1,7 +1,7 @@
 // Runs a subcommand on every shard, starting with the shard of the connected node.
 
-import { isFromRemovedNode } from '../../../base/error-replies.js';
-import { pluralize } from '../../../base/quantities.js';
+import { isFromRemovedNode } from '../../../base/protocol/error-replies.js';
+import { pluralize } from '../../../base/text/quantities.js';
 import { CliError } from '../errors.js';
 import type { CliSession } from '../session.js';
 import { type Answer, STATUS } from '../subcommand.js';

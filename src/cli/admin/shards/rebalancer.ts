@@ -1,13 +1,13 @@
 // The `shards` subcommands that control the cluster's own rebalancer. The cluster does the work, so
 // interrupting one of these commands does not stop it.
 
-import { hasErrorCode } from '../../../base/error-replies.js';
-import { formatSlots, keySlot, parseSlots } from '../../../base/key-slot.js';
-import { bytesText, countText, pluralize } from '../../../base/quantities.js';
-import type { RebalanceStatus, SlotTransfer } from '../../../base/rebalance-status.js';
+import { hasErrorCode } from '../../../base/protocol/error-replies.js';
+import { formatSlots, keySlot, parseSlots } from '../../../base/protocol/key-slot.js';
+import type { RebalanceStatus, SlotTransfer } from '../../../base/reports/rebalance-status.js';
+import { bytesText, countText, pluralize } from '../../../base/text/quantities.js';
 import { queueName } from '../../../client/jobs/queue-names.js';
-import { systemClock } from '../../../platform/clock.js';
-import { pause } from '../../../platform/deadline.js';
+import { systemClock } from '../../../platform/time/clock.js';
+import { pause } from '../../../platform/time/deadline.js';
 import { CliError, UnreachableError } from '../errors.js';
 import type { CliSession } from '../session.js';
 import { type Answer, type CliCall, type Flags, STATUS, type Subcommand } from '../subcommand.js';

@@ -1,8 +1,8 @@
 // Discovers the shards through any node, and keeps a connection to each.
 
-import { hasErrorCode, isUnsupported } from '../../../base/error-replies.js';
-import { parseInfo } from '../../../base/info-reply.js';
-import { parseSlots } from '../../../base/key-slot.js';
+import { hasErrorCode, isUnsupported } from '../../../base/protocol/error-replies.js';
+import { parseInfo } from '../../../base/protocol/info-reply.js';
+import { parseSlots } from '../../../base/protocol/key-slot.js';
 import { parseEndpoint } from '../../../config/endpoint.js';
 import { InvalidValue } from '../../../config/problem.js';
 import { type InfoFields, infoOf, keysIn, numberIn } from '../../../diagnostics/cluster-view.js';

@@ -1,18 +1,18 @@
 // `shards`: adds and removes shards, and migrates slots between them.
 
-import { formatSlots, parseSlots, SLOTS } from '../../../base/key-slot.js';
-import { bytesText, countText, pluralize } from '../../../base/quantities.js';
+import { formatSlots, parseSlots, SLOTS } from '../../../base/protocol/key-slot.js';
 import {
   BATCH_SLOTS,
   type PlanConstraints,
   type PlannedMigration,
   rebalancePlan,
   type ShardLoad,
-} from '../../../base/rebalance-plan.js';
+} from '../../../base/reports/rebalance-plan.js';
+import { bytesText, countText, pluralize } from '../../../base/text/quantities.js';
 import { lossAdvice, REMOVED_ADVICE } from '../../../diagnostics/shard-findings.js';
 import type { MigrationStatus } from '../../../diagnostics/slot-findings.js';
-import { systemClock } from '../../../platform/clock.js';
-import { pause } from '../../../platform/deadline.js';
+import { systemClock } from '../../../platform/time/clock.js';
+import { pause } from '../../../platform/time/deadline.js';
 import { CliError, UnreachableError } from '../errors.js';
 import type { CliSession } from '../session.js';
 import { type Answer, STATUS, type Subcommand } from '../subcommand.js';

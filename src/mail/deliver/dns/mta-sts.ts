@@ -5,10 +5,10 @@ import { rootCertificates } from 'node:tls';
 import { reasonOf } from '../../../base/errors.js';
 import type { JobStore } from '../../../client/jobs/store.js';
 import type { Logger } from '../../../observe/logger.js';
-import { AnswerCache } from '../../../platform/answer-cache.js';
-import type { Clock } from '../../../platform/clock.js';
-import type { DnsResolver } from '../../../platform/dns.js';
-import { type MailPlatform, systemMailPlatform } from '../../platform.js';
+import type { Clock } from '../../../platform/time/clock.js';
+import { AnswerCache } from '../../platform/answer-cache.js';
+import type { DnsResolver } from '../../platform/dns.js';
+import { type MailPlatform, systemMailPlatform } from '../../platform/mail-platform.js';
 
 export interface StsPolicy {
   readonly mode: 'enforce' | 'testing' | 'none';

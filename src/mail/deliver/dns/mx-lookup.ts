@@ -5,12 +5,12 @@
 // lookup fails temporarily, the mail is deferred.
 
 import { isIP } from 'node:net';
+import { canonicalIp } from '../../../base/addresses/ip-address.js';
 import { reasonOf } from '../../../base/errors.js';
-import { canonicalIp } from '../../../base/ip-address.js';
 import { formatEndpoint } from '../../../config/endpoint.js';
-import { AnswerCache } from '../../../platform/answer-cache.js';
-import type { AddressRecord, DnsResolver } from '../../../platform/dns.js';
-import { type MailPlatform, systemMailPlatform } from '../../platform.js';
+import { AnswerCache } from '../../platform/answer-cache.js';
+import type { AddressRecord, DnsResolver } from '../../platform/dns.js';
+import { type MailPlatform, systemMailPlatform } from '../../platform/mail-platform.js';
 import { kindOfReply, UNANSWERED } from '../replies/refusal.js';
 import { LookupError, SendError } from '../replies/send-error.js';
 import { isSocketPath } from '../routing/next-hop-name.js';

@@ -3,7 +3,7 @@
 
 import type { TLSSocket } from 'node:tls';
 import type { Logger } from '../../../observe/logger.js';
-import type { Clock } from '../../../platform/clock.js';
+import type { Clock } from '../../../platform/time/clock.js';
 import { UNANSWERED } from '../replies/refusal.js';
 import { SendError } from '../replies/send-error.js';
 import { type Dane, matchesTlsa } from './dane.js';

@@ -6,7 +6,7 @@
 // All of this holds for each address of a pool separately (pool-members.ts).
 
 import type { Logger } from '../../../observe/logger.js';
-import type { Clock } from '../../../platform/clock.js';
+import type { Clock } from '../../../platform/time/clock.js';
 import type { DeliveringNode } from '../../queue/destination-status.js';
 import type { Destination } from '../routing/routing.js';
 import { BoundedMap } from './bounded-map.js';

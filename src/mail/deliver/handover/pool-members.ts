@@ -3,8 +3,8 @@
 // For the mail of a pool, each of its addresses takes the place of a node: it has its own standings
 // and pauses, and its peers are the pool's other addresses, on this node or on another.
 
-import { canonicalIp } from '../../../base/ip-address.js';
-import type { InterfaceAddress } from '../../platform.js';
+import { canonicalIp } from '../../../base/addresses/ip-address.js';
+import type { InterfaceAddress } from '../../platform/mail-platform.js';
 import type { AvoidedGroups } from '../../queue/avoided-groups.js';
 import type { DeliveringNode, PoolFacts } from '../../queue/destination-status.js';
 import { withAddress, withPool } from '../../queue/source-groups.js';

@@ -1,6 +1,6 @@
 // Keeps this node's standings, and compares them with the outcomes in its peers' heartbeats.
 
-import type { Clock } from '../../../platform/clock.js';
+import type { Clock } from '../../../platform/time/clock.js';
 import { domainOf } from '../../address/domains.js';
 import type { DeliveringNode } from '../../queue/destination-status.js';
 import { connectionKey, type Destination } from '../routing/routing.js';

@@ -1,6 +1,6 @@
 // Reads the `key=value` fields of an item in a list setting. In YAML such an item is a map.
 
-import { didYouMean } from '../../../base/suggest.js';
+import { didYouMean } from '../../../base/text/suggest.js';
 import type { Kind } from '../../../config/kinds.js';
 import { InvalidValue } from '../../../config/problem.js';
 

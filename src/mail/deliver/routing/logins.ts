@@ -1,7 +1,7 @@
 // Logins at next hops, by host or by sender: passwords in the format of Postfix's
 // smtp_sasl_password_maps, and OAuth 2 clients. No error message quotes an entry.
 
-import { linesOf } from '../../../base/text-encoding.js';
+import { linesOf } from '../../../base/text/text-encoding.js';
 import { type Endpoint, isLoopback } from '../../../config/endpoint.js';
 import { type Kind, kind, list, text as textKind } from '../../../config/kinds.js';
 import { InvalidValue } from '../../../config/problem.js';

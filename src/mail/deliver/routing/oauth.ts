@@ -4,8 +4,8 @@
 import { rootCertificates } from 'node:tls';
 import { z } from 'zod';
 import { reasonOf } from '../../../base/errors.js';
-import type { Clock } from '../../../platform/clock.js';
-import { type HttpReply, httpRequest } from '../../../platform/http-client.js';
+import { type HttpReply, httpRequest } from '../../../platform/http/http-client.js';
+import type { Clock } from '../../../platform/time/clock.js';
 import { redact } from './redaction.js';
 import type { RefreshTokenStore } from './refresh-tokens.js';
 

@@ -1,8 +1,8 @@
 // Pools of source addresses in the configuration. Each item names one address of one pool.
 
 import { isIP } from 'node:net';
-import { canonicalIp } from '../../../base/ip-address.js';
-import { didYouMean } from '../../../base/suggest.js';
+import { canonicalIp } from '../../../base/addresses/ip-address.js';
+import { didYouMean } from '../../../base/text/suggest.js';
 import { boolean, host, type Kind, kind, text } from '../../../config/kinds.js';
 import { InvalidValue, quoted } from '../../../config/problem.js';
 import { foldCase } from '../../access/auth.js';

@@ -6,7 +6,7 @@ import { createCipheriv, createDecipheriv, hkdfSync } from 'node:crypto';
 import { reasonOf } from '../../../base/errors.js';
 import type { JobStore } from '../../../client/jobs/store.js';
 import type { Logger } from '../../../observe/logger.js';
-import { systemEntropy } from '../../../platform/entropy.js';
+import { systemEntropy } from '../../../platform/crypto/entropy.js';
 import { type MailKeys, mailKeys } from '../../keys.js';
 
 const CIPHER = 'aes-256-gcm';

@@ -13,10 +13,10 @@ import { reasonOf } from '../../../base/errors.js';
 import { StoreUnavailableError } from '../../../client/connection/store.js';
 import type { Job } from '../../../client/jobs/job.js';
 import type { Logger } from '../../../observe/logger.js';
-import type { Clock } from '../../../platform/clock.js';
-import { pause } from '../../../platform/deadline.js';
-import type { Entropy } from '../../../platform/entropy.js';
-import type { Hashing } from '../../../platform/hashing.js';
+import type { Entropy } from '../../../platform/crypto/entropy.js';
+import type { Clock } from '../../../platform/time/clock.js';
+import { pause } from '../../../platform/time/deadline.js';
+import type { Hashing } from '../../platform/hashing.js';
 import type { AvoidedGroups } from '../../queue/avoided-groups.js';
 import {
   type DeliveringNode,

@@ -13,12 +13,12 @@
 // A failure after the server has seen the recipients first concerns only their mailbox. Each
 // mailbox counts once against the wider scopes, so it can neither begin nor prolong their pauses.
 
-import type { Clock } from '../../../platform/clock.js';
-import { type Hashing, systemHashing } from '../../../platform/hashing.js';
+import type { Clock } from '../../../platform/time/clock.js';
 import { domainOf } from '../../address/domains.js';
 import { type LoginScope, loginScopeOf } from '../../address/login-scope.js';
 import { mailboxKey } from '../../address/table-lookup.js';
 import { stableSender } from '../../address/tags.js';
+import { type Hashing, systemHashing } from '../../platform/hashing.js';
 import { concerns } from '../../reply-causes.js';
 import type { Feedback } from '../replies/feedback.js';
 import { sanitizeName } from '../routing/destination-limits.js';

@@ -3,8 +3,8 @@
 // closed after a few seconds, or earlier if another node is waiting for a slot.
 
 import { assert } from '../../../base/assert.js';
-import type { Clock, Timer } from '../../../platform/clock.js';
-import type { Entropy } from '../../../platform/entropy.js';
+import type { Entropy } from '../../../platform/crypto/entropy.js';
+import type { Clock, Timer } from '../../../platform/time/clock.js';
 import { Channel } from '../smtp/channel.js';
 import { SLOT_LEASE_MS, type SlotName, type SlotStore } from './slot-store.js';
 

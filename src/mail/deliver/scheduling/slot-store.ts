@@ -19,7 +19,7 @@
 import { queueScript, type Script } from '../../../client/jobs/lua.js';
 import { QueueSteps, type StepOptions } from '../../../client/jobs/steps.js';
 import type { JobStore } from '../../../client/jobs/store.js';
-import type { Clock } from '../../../platform/clock.js';
+import type { Clock } from '../../../platform/time/clock.js';
 import {
   GROUP_PREFIX,
   PACED_MARK,

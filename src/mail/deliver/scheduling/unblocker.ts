@@ -1,7 +1,7 @@
 // Frees the destinations whose limit is used up by the jobs of a crashed node (lua/unblock.lua).
 // While no job group is at its limit, this costs only a read.
 
-import type { Clock, Timer } from '../../../platform/clock.js';
+import type { Clock, Timer } from '../../../platform/time/clock.js';
 import type { SlotStore } from './slot-store.js';
 
 const CHECK_MS = 2_000;

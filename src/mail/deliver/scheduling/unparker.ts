@@ -2,7 +2,7 @@
 // due at its delay warning or last attempt, and is listed under that pause. lua/unpark.lua releases
 // it earlier. The timer runs only while this node knows of parked mail.
 
-import type { Clock, Timer } from '../../../platform/clock.js';
+import type { Clock, Timer } from '../../../platform/time/clock.js';
 import type { SlotStore } from './slot-store.js';
 
 const RETRY_MS = 1_000;

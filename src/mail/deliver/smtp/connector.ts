@@ -12,8 +12,8 @@ import {
 } from 'node:tls';
 import { reasonOf } from '../../../base/errors.js';
 import type { Logger } from '../../../observe/logger.js';
-import type { SocketTarget } from '../../../platform/dial.js';
-import type { MailPlatform } from '../../platform.js';
+import type { SocketTarget } from '../../platform/dial.js';
+import type { MailPlatform } from '../../platform/mail-platform.js';
 import { logOutboundTls } from '../../telemetry/mail-log.js';
 import { formatMxHost, type MxHost, type MxLookup } from '../dns/mx-lookup.js';
 import {

@@ -4,8 +4,8 @@
 // A connection is closed, never passed on to another name: its TLS session was negotiated and
 // verified for the name that opened it.
 
-import type { Clock } from '../../../platform/clock.js';
-import { pause } from '../../../platform/deadline.js';
+import type { Clock } from '../../../platform/time/clock.js';
+import { pause } from '../../../platform/time/deadline.js';
 import { concerns } from '../../reply-causes.js';
 import type { MxHost } from '../dns/mx-lookup.js';
 import type { Destination } from '../routing/routing.js';

@@ -2,8 +2,8 @@
 // for each phase. Replies that arrived before the connection failed can still be read.
 
 import { type ConnectionOptions, connect as connectTls, TLSSocket } from 'node:tls';
-import type { Clock } from '../../../platform/clock.js';
-import type { DialedSocket } from '../../../platform/dial.js';
+import type { Clock } from '../../../platform/time/clock.js';
+import type { DialedSocket } from '../../platform/dial.js';
 import { DataWriter } from './data-writer.js';
 import type { PhaseTimeouts } from './phase-limits.js';
 import { isPositive, ReplyBuffer, type ServerReply } from './replies.js';

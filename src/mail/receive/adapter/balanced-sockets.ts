@@ -2,8 +2,8 @@
 
 import type { Socket } from 'node:net';
 import type { SMTPServer } from 'smtp-server';
-import { canonicalIp } from '../../../base/ip-address.js';
-import { systemEntropy } from '../../../platform/entropy.js';
+import { canonicalIp } from '../../../base/addresses/ip-address.js';
+import { systemEntropy } from '../../../platform/crypto/entropy.js';
 import { Balancers } from '../../address/balancers.js';
 import { isBalancersOwn, type ProxyHeader, readProxyHeader } from './proxy-header.js';
 

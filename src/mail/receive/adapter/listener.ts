@@ -4,15 +4,19 @@ import { TLSSocket } from 'node:tls';
 import type { SMTPServer, SMTPServerOptions } from 'smtp-server';
 import type { SMTPConnection } from 'smtp-server/lib/smtp-connection.js';
 import { OperationalError } from '../../../base/errors.js';
-import { LogLimiter } from '../../../base/log-limiter.js';
 import type { Logger } from '../../../observe/logger.js';
-import type { Clock } from '../../../platform/clock.js';
-import { settledWithin } from '../../../platform/deadline.js';
-import { limitClients } from '../../../platform/descriptors.js';
-import { LISTEN_BACKLOG, listenOrExplain, withIpv4Fallback } from '../../../platform/listen.js';
+import { limitClients } from '../../../platform/network/descriptors.js';
+import {
+  LISTEN_BACKLOG,
+  listenOrExplain,
+  withIpv4Fallback,
+} from '../../../platform/network/listen.js';
+import type { Clock } from '../../../platform/time/clock.js';
+import { settledWithin } from '../../../platform/time/deadline.js';
 import { DISPLACING } from '../../limits/connection-shares.js';
 import { isSubmission, type MailPort, overloadReply, type Purpose } from '../../settings/ports.js';
 import type { MailConfig } from '../../settings/settings.js';
+import { LogLimiter } from '../../telemetry/log-limiter.js';
 import { STOPPING_REPLY } from '../inbound-session.js';
 import type { ProxiedClient } from '../proxied-session.js';
 import type { Reception } from '../reception.js';

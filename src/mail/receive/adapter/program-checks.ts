@@ -11,7 +11,7 @@ import type {
   SMTPServerOptions,
   SMTPServerSession,
 } from 'smtp-server';
-import { within } from '../../../platform/deadline.js';
+import { within } from '../../../platform/time/deadline.js';
 import { SmtpReply } from '../../smtp-reply.js';
 import type { CustomLogin, InboundSession, PasswordCheck } from '../inbound-session.js';
 import type { Reception } from '../reception.js';

@@ -3,7 +3,7 @@
 
 import type { SMTPServerOptions } from 'smtp-server';
 import { OperationalError } from '../../../base/errors.js';
-import { requireOptions } from '../../../base/options.js';
+import { requireOptions } from '../../../base/library/options.js';
 import type { MailConfig } from '../../settings/settings.js';
 import { missingCertificate } from './sample-key.js';
 import { AFTER_KINDS, type AfterCallbacks, SERVER_KINDS } from './server-option-kinds.js';

@@ -2,7 +2,7 @@
 // first byte, so that the client's address is known.
 
 import { isIP } from 'node:net';
-import { canonicalIp } from '../../../base/ip-address.js';
+import { canonicalIp } from '../../../base/addresses/ip-address.js';
 
 export interface Origin {
   readonly address: string;

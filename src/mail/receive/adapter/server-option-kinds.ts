@@ -9,7 +9,7 @@ import {
   numberFrom,
   type OptionKind,
   type OptionKinds,
-} from '../../../base/options.js';
+} from '../../../base/library/options.js';
 
 export type AfterCallbacks = Pick<SMTPServerOptions, 'onConnect' | 'onMailFrom' | 'onRcptTo'>;
 

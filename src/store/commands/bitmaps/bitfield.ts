@@ -1,7 +1,7 @@
 // BITFIELD: integers of 1 to 64 bits at any bit position of a string. Wide fields and overflows use
 // bigints, since a double cannot hold 64 bits. All arguments are checked before any change.
 
-import { toNumberIfSafe } from '../../../base/numbers.js';
+import { toNumberIfSafe } from '../../../base/text/numbers.js';
 import { ErrorReply, type Reply } from '../../resp/reply.js';
 import { int64 } from '../arguments.js';
 import { type ByteSource, byteOf } from '../byte-kernels.js';

@@ -1,7 +1,7 @@
 // Parses bit offsets, and counts and finds bits in a range.
 
-import { STRING_BYTES_MAX } from '../../../base/latin1.js';
-import { parseSafeInteger } from '../../../base/numbers.js';
+import { STRING_BYTES_MAX } from '../../../base/text/latin1.js';
+import { parseSafeInteger } from '../../../base/text/numbers.js';
 import { countBytes } from '../../keyspace/work.js';
 import { ErrorReply } from '../../resp/reply.js';
 import { type ByteSource, byteOf, countOnes, onesIn } from '../byte-kernels.js';

@@ -1,9 +1,9 @@
 // The definition of a change feed, and its limits. Changing a limit or a default needs a feature
 // level.
 
-import { AUDIT_KEY } from '../../../base/key-declarations.js';
-import { keySlot } from '../../../base/key-slot.js';
-import { isNamedProxyKey } from '../../../base/queue-rules.js';
+import { AUDIT_KEY } from '../../../base/protocol/key-declarations.js';
+import { keySlot } from '../../../base/protocol/key-slot.js';
+import { isNamedProxyKey } from '../../../base/protocol/queue-rules.js';
 
 /** Snapshots and slot migrations store these field names. */
 export interface FeedDefinition {

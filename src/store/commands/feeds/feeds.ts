@@ -1,7 +1,7 @@
 // FEED: creates, lists and deletes change feeds. machine/feeds/ appends their events.
 
 import { FEEDS_LEVEL } from '../../../base/feature-levels.js';
-import { parseSize } from '../../../base/size.js';
+import { parseSize } from '../../../base/text/size.js';
 import { StreamValue } from '../../keyspace/stream.js';
 import { ErrorReply, mapReply, OK, type Reply } from '../../resp/reply.js';
 import { asValues } from '../effects.js';

@@ -2,7 +2,7 @@
 // longitude, so the points in one grid cell are adjacent. Constants and the order of operations
 // match Redis, so distances agree in every printed digit.
 
-import { arcSine, cosine, sine } from '../../../base/trigonometry.js';
+import { arcSine, cosine, sine } from './trigonometry.js';
 
 export interface GeoPoint {
   readonly longitude: number;

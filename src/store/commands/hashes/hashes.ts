@@ -1,8 +1,7 @@
 // Hash commands. HDEL of the last field deletes the key.
 
 import { COMPACT_SIZES_LEVEL } from '../../../base/feature-levels.js';
-import { addLongDouble, isFiniteLongDouble, isLongDouble } from '../../../base/long-double.js';
-import { addInt64, parseInt64 } from '../../../base/numbers.js';
+import { addInt64, parseInt64 } from '../../../base/text/numbers.js';
 import { HashValue } from '../../keyspace/hash.js';
 import { ErrorReply, MapReply, OK, PairsReply, type Reply } from '../../resp/reply.js';
 import { int64 } from '../arguments.js';
@@ -18,6 +17,7 @@ import { EMPTY_SCAN, matches, scanOptions, scanWindow } from '../element-scan.js
 import { NAN_OR_INFINITY, NOT_FLOAT, OVERFLOW, SYNTAX, wrongArity } from '../errors.js';
 import { key } from '../key-specifications.js';
 import { parseCursor } from '../keys/scan.js';
+import { addLongDouble, isFiniteLongDouble, isLongDouble } from '../long-double.js';
 import { sizeOfFields } from '../reply-sizes.js';
 import {
   type Args,

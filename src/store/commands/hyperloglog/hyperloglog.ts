@@ -2,7 +2,7 @@
 // DIVERGES: a corrupt value is never modified, and PFCOUNT, as a read, does not cache its count.
 
 import { HYPERLOGLOG_LEVEL, SKETCH_WORK_LEVEL } from '../../../base/feature-levels.js';
-import { toNumberIfSafe } from '../../../base/numbers.js';
+import { toNumberIfSafe } from '../../../base/text/numbers.js';
 import { RawString } from '../../keyspace/raw-string.js';
 import { countBytes, countCopy, countEdits } from '../../keyspace/work.js';
 import { ErrorReply, OK, type Reply, SimpleString } from '../../resp/reply.js';

@@ -2,7 +2,7 @@
 // tell whether a backup from before the flush is complete. This is local bookkeeping, not
 // replicated state.
 
-import { parseMarker } from '../../../base/marker-scripts.js';
+import { parseMarker } from '../../../base/protocol/marker-scripts.js';
 import type { Database } from '../../keyspace/database.js';
 import { Digest } from '../../keyspace/digest.js';
 import { HashValue } from '../../keyspace/hash.js';

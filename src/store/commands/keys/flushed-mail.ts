@@ -1,8 +1,12 @@
 // Leaves evidence when a flush erases queued mail or rate limit overrides. A flush deletes every
-// key, so the evidence is a marker in the script cache (base/marker-scripts.ts).
+// key, so the evidence is a marker in the script cache (base/protocol/marker-scripts.ts).
 
 import { FLUSHED_MAIL_LEVEL } from '../../../base/feature-levels.js';
-import { lossMarkerName, markerScript, parseMarker } from '../../../base/marker-scripts.js';
+import {
+  lossMarkerName,
+  markerScript,
+  parseMarker,
+} from '../../../base/protocol/marker-scripts.js';
 import type { Database } from '../../keyspace/database.js';
 import { HashValue } from '../../keyspace/hash.js';
 import { SortedSetValue } from '../../keyspace/sorted-set.js';

@@ -2,7 +2,7 @@
 // expiry.ts, OBJECT in object.ts.
 
 import { BASE_LEVEL, BULK_WORK_LEVEL } from '../../../base/feature-levels.js';
-import { isExternalKey } from '../../../base/mail-on-disk.js';
+import { isExternalKey } from '../../../base/protocol/mail-on-disk.js';
 import type { Database } from '../../keyspace/database.js';
 import { ExternalString } from '../../keyspace/external-string.js';
 import { RawString } from '../../keyspace/raw-string.js';

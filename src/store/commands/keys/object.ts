@@ -1,6 +1,6 @@
 // OBJECT and MEMORY USAGE. The names of encodings are those that Redis shows for the same data.
 
-import { parseInt64 } from '../../../base/numbers.js';
+import { parseInt64 } from '../../../base/text/numbers.js';
 import type { AccessReading } from '../../keyspace/keyspace.js';
 import { keyBytes } from '../../keyspace/memory.js';
 import { isString, type Value } from '../../keyspace/value.js';

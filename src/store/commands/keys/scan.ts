@@ -5,8 +5,8 @@
 // all members, so they see the keys sorted, and SCAN returns all of them at once.
 
 import { BULK_WORK_LEVEL, KEY_LAYOUT_LEVEL } from '../../../base/feature-levels.js';
-import type { GlobPattern } from '../../../base/glob.js';
-import { parseSafeInteger } from '../../../base/numbers.js';
+import type { GlobPattern } from '../../../base/text/glob.js';
+import { parseSafeInteger } from '../../../base/text/numbers.js';
 import { cellText, newSpan, type RowCell } from '../../keyspace/cell.js';
 import { UINT64_MAX } from '../../keyspace/stream-id.js';
 import { type TypeName, typeName } from '../../keyspace/value.js';

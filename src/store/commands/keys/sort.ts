@@ -1,8 +1,8 @@
 // SORT and SORT_RO. Strings are compared by their bytes, and ties broken by the bytes of the
 // elements, so that STORE has the same result on every member.
 
-import { keySlot } from '../../../base/key-slot.js';
-import { parseDouble } from '../../../base/numbers.js';
+import { keySlot } from '../../../base/protocol/key-slot.js';
+import { parseDouble } from '../../../base/text/numbers.js';
 import { compareTexts } from '../../keyspace/cell.js';
 import { HashValue } from '../../keyspace/hash.js';
 import { ListValue } from '../../keyspace/list.js';

@@ -2,7 +2,7 @@
 // The work costs fuel, so that a table that contains itself ends in an error.
 
 import { ARRAY_REPLY_LEVEL } from '../../../base/feature-levels.js';
-import { formatDouble, INT64_MIN, parseDouble } from '../../../base/numbers.js';
+import { formatDouble, INT64_MIN, parseDouble } from '../../../base/text/numbers.js';
 import { cellText } from '../../keyspace/cell.js';
 import { LUA_TBOOLEAN, LUA_TNIL, LUA_TNUMBER, LUA_TSTRING, LUA_TTABLE } from '../../lua/lua-api.js';
 import type { LuaVm } from '../../lua/lua-vm.js';

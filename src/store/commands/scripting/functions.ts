@@ -2,7 +2,7 @@
 // them through the log. FCALL_RO runs on one node.
 
 import { FUNCTIONS_LEVEL } from '../../../base/feature-levels.js';
-import { globMatches } from '../../../base/glob.js';
+import { globMatches } from '../../../base/text/glob.js';
 import { ErrorReply, MapReply, OK, type Reply, SetReply, SimpleString } from '../../resp/reply.js';
 import { dumpLibraries, restoreLibraries } from '../../storage/rdb/dump.js';
 import { asRequest } from '../effects.js';

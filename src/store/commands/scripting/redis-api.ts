@@ -1,9 +1,9 @@
 // The `redis` table of a script: call, pcall and the small functions around them, with the error
 // texts of Redis 7.2.
 
-import { latin1, putInteger } from '../../../base/latin1.js';
-import { formatDouble } from '../../../base/numbers.js';
-import { sha1Hex } from '../../../base/sha1.js';
+import { latin1, putInteger } from '../../../base/text/latin1.js';
+import { formatDouble } from '../../../base/text/numbers.js';
+import { sha1Hex } from '../../base/sha1.js';
 import type { HostFunction } from '../../lua/host-functions.js';
 import type { Library } from '../../lua/library.js';
 import { LUA_TNUMBER, LUA_TSTRING } from '../../lua/lua-api.js';

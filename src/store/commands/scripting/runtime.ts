@@ -5,7 +5,7 @@ import {
   BOUNDED_STATE_LEVEL,
   MARKER_SCRIPTS_LEVEL,
 } from '../../../base/feature-levels.js';
-import { sha1Hex } from '../../../base/sha1.js';
+import { sha1Hex } from '../../base/sha1.js';
 import type { LuaInterpreter } from '../../lua/lua-vm.js';
 import { ScriptEngine } from '../../lua/script-engine.js';
 import { ErrorReply, type Reply } from '../../resp/reply.js';

@@ -3,10 +3,10 @@
 
 import { assert } from '../../../base/assert.js';
 import { BOUNDED_STATE_LEVEL } from '../../../base/feature-levels.js';
-import { keyOfMarker, MARKERS_MAX } from '../../../base/marker-scripts.js';
-import { RecencyList } from '../../../base/recency-list.js';
-import { sha1Hex } from '../../../base/sha1.js';
+import { keyOfMarker, MARKERS_MAX } from '../../../base/protocol/marker-scripts.js';
+import { sha1Hex } from '../../base/sha1.js';
 import { ErrorReply } from '../../resp/reply.js';
+import { RecencyList } from './recency-list.js';
 import { type CachedScript, parseHeader } from './shebang.js';
 
 /** Generous, because a client cannot recover from NOSCRIPT inside a transaction. */
@@ -147,7 +147,7 @@ export class ScriptCache {
     this.#add(script, this.isBounded ? this.#pinnedScripts : this.#legacyScripts);
   }
 
-  /** The markers of the mail lists (base/marker-scripts.ts), in the order of `dump`. */
+  /** The markers of the mail lists (base/protocol/marker-scripts.ts), in the order of `dump`. */
   markers(): CachedScript[] {
     const found = this.#scripts().filter(({ body }) => keyOfMarker(body) !== null);
     return found.slice(0, MARKERS_MAX);

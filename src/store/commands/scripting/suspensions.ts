@@ -8,7 +8,7 @@
 // (completions.ts), until several of these exhaust their budget too.
 
 import { SCRIPT_SUSPENSION_LEVEL } from '../../../base/feature-levels.js';
-import { sha1Hex } from '../../../base/sha1.js';
+import { sha1Hex } from '../../base/sha1.js';
 import type { ErrorReply } from '../../resp/reply.js';
 import { StopReply } from '../errors.js';
 import type { ScriptCompletions } from './completions.js';

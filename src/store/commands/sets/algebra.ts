@@ -1,7 +1,7 @@
 // Intersection, union and difference of sets. A missing key is an empty set. A stored result has
 // the encoding that Redis 7.2 gives it.
 
-import { parseInt64 } from '../../../base/numbers.js';
+import { parseInt64 } from '../../../base/text/numbers.js';
 import { cellLength, cellText, type RowCell } from '../../keyspace/cell.js';
 import type { EventName } from '../../keyspace/events.js';
 import { SetValue } from '../../keyspace/set.js';

@@ -1,8 +1,8 @@
 // Set commands. Removing the last member deletes the key. Intersection, union and difference are in
 // algebra.ts.
 
-import { parseInt64 } from '../../../base/numbers.js';
-import type { Rng } from '../../../base/rng.js';
+import { parseInt64 } from '../../../base/text/numbers.js';
+import type { Rng } from '../../base/rng.js';
 import type { PackingLimits } from '../../keyspace/packing-limits.js';
 import { SetValue } from '../../keyspace/set.js';
 import { type Reply, SetReply } from '../../resp/reply.js';

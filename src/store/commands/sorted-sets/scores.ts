@@ -1,7 +1,7 @@
 // Ranges in the arguments of sorted set commands, and the scores that ZSCAN prints. The bounds of a
 // range are whatever strtod in C accepts.
 
-import { parseDouble, parseSafeInteger } from '../../../base/numbers.js';
+import { parseDouble, parseSafeInteger } from '../../../base/text/numbers.js';
 import type { SortedSetValue } from '../../keyspace/sorted-set.js';
 import { generalNotation } from '../../lua/number-format.js';
 import { ErrorReply } from '../../resp/reply.js';

@@ -1,7 +1,7 @@
 // Sorted set commands on individual members. Removing the last member deletes the key. See also
 // ranges.ts, algebra.ts and pops.ts.
 
-import { formatDouble } from '../../../base/numbers.js';
+import { formatDouble } from '../../../base/text/numbers.js';
 import { SortedSetValue } from '../../keyspace/sorted-set.js';
 import { countLookups } from '../../keyspace/work.js';
 import { DoubleReply, ErrorReply, NULL_ARRAY, PairsReply, type Reply } from '../../resp/reply.js';

@@ -1,6 +1,6 @@
 // Ids and intervals of ids in the arguments of stream commands. Error texts are those of Redis 7.2.
 
-import { parseInt64, toNumberIfSafe } from '../../../base/numbers.js';
+import { parseInt64, toNumberIfSafe } from '../../../base/text/numbers.js';
 import {
   ID_MAX,
   ID_MIN,

@@ -4,7 +4,7 @@
 // A read whose rows do not fit is refused. A write has changed its consumer group by then, so it
 // returns a shorter batch instead. The sizes below therefore affect the result of `apply`.
 
-import { putInteger } from '../../../base/latin1.js';
+import { putInteger } from '../../../base/text/latin1.js';
 import type { EntryLocation, EntryRange, StreamEntry, StreamValue } from '../../keyspace/stream.js';
 import { formatId, type StreamId } from '../../keyspace/stream-id.js';
 import { newRows, type ReplyRows, type Row, RowsReply } from '../../resp/rows-reply.js';

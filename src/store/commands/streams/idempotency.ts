@@ -2,7 +2,7 @@
 // is in keyspace/idempotency.ts. Redis replicas receive none of it, because Redis 7 lacks it.
 
 import { IDEMPOTENT_XADD_LEVEL } from '../../../base/feature-levels.js';
-import { sha1Hex } from '../../../base/sha1.js';
+import { sha1Hex } from '../../base/sha1.js';
 import {
   DEFAULT_IDEMPOTENCY,
   IDEMPOTENCY_MAX,

@@ -1,13 +1,13 @@
 // INCR and similar commands. A safe integer is stored as a number, so that it is parsed only once.
 
-import { addLongDouble, isLongDouble } from '../../../base/long-double.js';
-import { addInt64, INT64_MIN, parseInt64 } from '../../../base/numbers.js';
+import { addInt64, INT64_MIN, parseInt64 } from '../../../base/text/numbers.js';
 import type { StringValue } from '../../keyspace/value.js';
 import { countCopy } from '../../keyspace/work.js';
 import { ErrorReply, type Reply } from '../../resp/reply.js';
 import { int64 } from '../arguments.js';
 import { NAN_OR_INFINITY, NOT_FLOAT, NOT_INTEGER, OVERFLOW } from '../errors.js';
 import { key } from '../key-specifications.js';
+import { addLongDouble, isLongDouble } from '../long-double.js';
 import { type Args, type Command, type CommandContext, rowsOf } from '../spec.js';
 import { editString, textOf } from '../typed-lookup.js';
 import { increxCommand } from './increx.js';

@@ -2,16 +2,7 @@
 // changes nothing, unless SATURATE clamps it. The reply has the value and the applied increment.
 
 import { INCREX_LEVEL } from '../../../base/feature-levels.js';
-import {
-  compareLongDoubles,
-  formatLongDouble,
-  LONG_DOUBLE_MAX,
-  type LongDouble,
-  negateLongDouble,
-  parseLongDouble,
-  sumOfLongDoubles,
-} from '../../../base/long-double.js';
-import { INT64_MAX, INT64_MIN, parseInt64, toNumberIfSafe } from '../../../base/numbers.js';
+import { INT64_MAX, INT64_MIN, parseInt64, toNumberIfSafe } from '../../../base/text/numbers.js';
 import type { StringValue } from '../../keyspace/value.js';
 import { countCopy } from '../../keyspace/work.js';
 import { DoubleReply, ErrorReply, type Reply } from '../../resp/reply.js';
@@ -20,6 +11,15 @@ import { timesInOptions } from '../client-times.js';
 import { futureDeadline } from '../deadlines.js';
 import { NOT_FLOAT, NOT_INTEGER, SYNTAX } from '../errors.js';
 import { key } from '../key-specifications.js';
+import {
+  compareLongDoubles,
+  formatLongDouble,
+  LONG_DOUBLE_MAX,
+  type LongDouble,
+  negateLongDouble,
+  parseLongDouble,
+  sumOfLongDoubles,
+} from '../long-double.js';
 import { type Args, type Command, type CommandContext, rowsOf } from '../spec.js';
 import { editString, textOf } from '../typed-lookup.js';
 

@@ -2,7 +2,7 @@
 // a part of it is changed (APPEND, SETRANGE), which makes it a RawString.
 
 import { IFEQ_LEVEL, MSETEX_LEVEL, VALUE_CONDITIONS_LEVEL } from '../../../base/feature-levels.js';
-import { STRING_BYTES_MAX } from '../../../base/latin1.js';
+import { STRING_BYTES_MAX } from '../../../base/text/latin1.js';
 import { newSpan } from '../../keyspace/cell.js';
 import { RawString } from '../../keyspace/raw-string.js';
 import { isString, type StringValue, type Value } from '../../keyspace/value.js';

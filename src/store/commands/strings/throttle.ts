@@ -7,7 +7,7 @@
 // which the emission interval is an integer and nothing is rounded.
 
 import { THROTTLE_SECONDS_LEVEL } from '../../../base/feature-levels.js';
-import { INT64_MAX, toNumberIfSafe } from '../../../base/numbers.js';
+import { INT64_MAX, toNumberIfSafe } from '../../../base/text/numbers.js';
 import { ErrorReply, type Reply } from '../../resp/reply.js';
 import { int64 } from '../arguments.js';
 import { asValues } from '../effects.js';

@@ -1,11 +1,11 @@
 // Compare-and-set and compare-and-delete: the conditions that SET and DELEX put on a string.
 
-import { xxh3 } from '../../../base/xxh3.js';
 import { RawString } from '../../keyspace/raw-string.js';
 import type { StringValue } from '../../keyspace/value.js';
 import { countBytes } from '../../keyspace/work.js';
 import { ErrorReply } from '../../resp/reply.js';
 import { lengthOf, textOf } from '../typed-lookup.js';
+import { xxh3 } from './xxh3.js';
 
 export const VALUE_CONDITIONS = ['ifeq', 'ifne', 'ifdeq', 'ifdne'] as const;
 export type ValueCondition = (typeof VALUE_CONDITIONS)[number];

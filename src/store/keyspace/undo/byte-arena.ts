@@ -1,7 +1,7 @@
 // Off-heap memory for copies of old bytes, which are all freed together. The first page is reused,
 // so a short script allocates nothing.
 
-import { type ByteSpan, copyBytes } from '../../../base/latin1.js';
+import { type ByteSpan, copyBytes } from '../../../base/text/latin1.js';
 
 const PAGE_BYTES = 64 * 1024;
 

@@ -1,7 +1,7 @@
 // The bytes that a string had when a savepoint first touched it. A piece is copied before its first
 // edit.
 
-import { type ByteSpan, copyBytes } from '../../../base/latin1.js';
+import { type ByteSpan, copyBytes } from '../../../base/text/latin1.js';
 import type { ByteArena } from './byte-arena.js';
 
 const PIECE_BYTES = 512;

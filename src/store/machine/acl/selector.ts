@@ -2,8 +2,8 @@
 // number of others in parentheses. A single selector must allow the whole command.
 
 import { ACL_LOOKUP_LEVEL, EXTENDED_ACL_RULES_LEVEL } from '../../../base/feature-levels.js';
-import { globMatches } from '../../../base/glob.js';
-import type { KeyPredicate } from '../../../base/queue-rules.js';
+import type { KeyPredicate } from '../../../base/protocol/queue-rules.js';
+import { globMatches } from '../../../base/text/glob.js';
 import { absentCommands, wasAbsent } from '../../commands/absent-commands.js';
 import type { Catalogue } from '../../commands/catalogue.js';
 import { type KeyUse, keysOf } from '../../commands/key-specifications.js';

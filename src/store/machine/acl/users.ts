@@ -12,8 +12,8 @@ import {
   READ_CLAIM_LEVEL,
   SETTING_EDITS_LEVEL,
 } from '../../../base/feature-levels.js';
-import type { WriteRun } from '../../../base/log-entry.js';
-import type { KeyPredicate } from '../../../base/queue-rules.js';
+import type { KeyPredicate } from '../../../base/protocol/queue-rules.js';
+import type { WriteRun } from '../../base/log-entry.js';
 import type { Catalogue } from '../../commands/catalogue.js';
 import type { Denial, Permissions, UsersHost } from '../../commands/spec.js';
 import { ErrorReply, OK, type Reply } from '../../resp/reply.js';

@@ -1,7 +1,7 @@
 // One change feed, and the entries of its stream. The stream exists as long as the feed does and
 // only the feed appends to it, so the stream's count of added entries is the sequence number.
 
-import { keySlot } from '../../../base/key-slot.js';
+import { keySlot } from '../../../base/protocol/key-slot.js';
 import { type FeedDefinition, fieldBytesMax } from '../../commands/feeds/definition.js';
 import type { Database } from '../../keyspace/database.js';
 import { type EventName, eventsOfClasses } from '../../keyspace/events.js';

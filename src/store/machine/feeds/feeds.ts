@@ -5,7 +5,7 @@
 // its keys neither expire nor are evicted. So exactly one shard reports each removal.
 
 import { FEEDS_LEVEL } from '../../../base/feature-levels.js';
-import { keySlot } from '../../../base/key-slot.js';
+import { keySlot } from '../../../base/protocol/key-slot.js';
 import { arityMatches } from '../../commands/catalogue.js';
 import { FEEDS_MAX, type FeedDefinition, staysInOneSlot } from '../../commands/feeds/definition.js';
 import { keysOf } from '../../commands/key-specifications.js';

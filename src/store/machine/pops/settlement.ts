@@ -9,7 +9,7 @@
 // `keep` files the elements under its own sequence number, which is also its reply.
 
 import { UNSENT_POPS_LEVEL } from '../../../base/feature-levels.js';
-import { keySlot } from '../../../base/key-slot.js';
+import { keySlot } from '../../../base/protocol/key-slot.js';
 import type { MoveTarget, PopPlace } from '../../commands/spec.js';
 import type { Database } from '../../keyspace/database.js';
 import { typeName } from '../../keyspace/value.js';

@@ -1,9 +1,9 @@
 // Recognizes the job queues, mail queues and coordination keys of programs up to 0.12.0, which
-// declare nothing. base/queue-rules.ts describes their layout. Such keys are never evicted, in
-// spite of any key rule, and their scripts are exempt like those of a declared queue. The answer
-// depends on other keys, so ask just before using it. `drains` runs in `apply`.
+// declare nothing. base/protocol/queue-rules.ts describes their layout. Such keys are never
+// evicted, in spite of any key rule, and their scripts are exempt like those of a declared queue.
+// The answer depends on other keys, so ask just before using it. `drains` runs in `apply`.
 
-import type { KeyDeclaration } from '../../../base/key-declarations.js';
+import type { KeyDeclaration } from '../../../base/protocol/key-declarations.js';
 import {
   COORDINATION_TAG,
   COUNTS_FIELD,
@@ -18,7 +18,7 @@ import {
   SETTINGS_FIELD,
   SETTINGS_KEY,
   TAGS_MAX,
-} from '../../../base/queue-rules.js';
+} from '../../../base/protocol/queue-rules.js';
 import { HashValue } from '../../keyspace/hash.js';
 import type { KeyTable } from '../../keyspace/key-table.js';
 import { SetValue } from '../../keyspace/set.js';

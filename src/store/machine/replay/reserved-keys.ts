@@ -6,9 +6,13 @@
 //   <namespace>{cluster}:lists:sealed   lets a writer put back a revoked mail login
 
 import { RESERVED_KEYS_LEVEL, SEALED_LISTS_LEVEL } from '../../../base/feature-levels.js';
-import { AUDIT_KEY } from '../../../base/key-declarations.js';
-import { markerScript } from '../../../base/marker-scripts.js';
-import { COORDINATION_TAG, isNamedProxyKey, type KeyPredicate } from '../../../base/queue-rules.js';
+import { AUDIT_KEY } from '../../../base/protocol/key-declarations.js';
+import { markerScript } from '../../../base/protocol/marker-scripts.js';
+import {
+  COORDINATION_TAG,
+  isNamedProxyKey,
+  type KeyPredicate,
+} from '../../../base/protocol/queue-rules.js';
 import type { ScriptCache } from '../../commands/scripting/script-cache.js';
 import type { KeyTable } from '../../keyspace/key-table.js';
 import type { Keyspace } from '../../keyspace/keyspace.js';
@@ -18,7 +22,7 @@ import { typeName } from '../../keyspace/value.js';
 const SHARED_SECRET = /^[0-9a-f]{64}$/i;
 /** A key that takes more than its name and this cannot hold such a value. */
 const SECRET_BYTES_MAX = 1024;
-/** A longer name has no marker (base/marker-scripts.ts). */
+/** A longer name has no marker (base/protocol/marker-scripts.ts). */
 const MARKED_KEY_BYTES_MAX = 509;
 
 /** The parts of the state that show whether mail nodes use a namespace. */

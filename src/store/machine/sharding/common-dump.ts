@@ -2,8 +2,8 @@
 // loaded. The check applies at all feature levels: it accepts everything that a released node
 // sends.
 
-import { parseJson } from '../../../base/json.js';
-import { isCount } from '../../../base/numbers.js';
+import { parseJson } from '../../../base/text/json.js';
+import { isCount } from '../../../base/text/numbers.js';
 import { InvalidValue } from '../../../config/problem.js';
 import {
   type ConfigPair,

@@ -5,7 +5,7 @@
 // - A repeat has a new id, because the client has sent the command to several nodes. It succeeds
 //   without effect, even where running it again would fail or add a second ACL selector.
 
-import { sha1Hex } from '../../../base/sha1.js';
+import { sha1Hex } from '../../base/sha1.js';
 import { arityMatches, type Catalogue } from '../../commands/catalogue.js';
 import { noPermission } from '../../commands/permissions.js';
 import type { FunctionLibraries } from '../../commands/scripting/function-libraries.js';

@@ -3,7 +3,7 @@
 
 import { assert } from '../../../base/assert.js';
 import { SHARD_RECOVERY_LEVEL } from '../../../base/feature-levels.js';
-import { parseSlots } from '../../../base/key-slot.js';
+import { parseSlots } from '../../../base/protocol/key-slot.js';
 import { OK, type Reply } from '../../resp/reply.js';
 import { GONE, HISTORY_MAX, refusal, type SlotState } from './slot-state.js';
 

@@ -3,7 +3,7 @@
 
 import { assert } from '../../../base/assert.js';
 import { SHARD_RECOVERY_LEVEL, STEP_GUARDS_LEVEL } from '../../../base/feature-levels.js';
-import { keySlot, parseSlots } from '../../../base/key-slot.js';
+import { keySlot, parseSlots } from '../../../base/protocol/key-slot.js';
 import { dropIdempotencyBelowLevel } from '../../commands/streams/idempotency.js';
 import { ErrorReply, OK, type Reply } from '../../resp/reply.js';
 import { ArrivingValue } from '../../storage/rdb/migrated-value.js';

@@ -5,8 +5,8 @@
 // message therefore cannot move slots against an operator's later decision.
 
 import { REBALANCER_LEVEL, SHARD_CONDITION_LEVEL } from '../../../base/feature-levels.js';
-import { parseSlots, SLOTS } from '../../../base/key-slot.js';
-import { isCount } from '../../../base/numbers.js';
+import { parseSlots, SLOTS } from '../../../base/protocol/key-slot.js';
+import { isCount } from '../../../base/text/numbers.js';
 import type { Args } from '../../commands/spec.js';
 import { ErrorReply, OK, type Reply } from '../../resp/reply.js';
 import { startMigration } from './migration-source.js';

@@ -6,7 +6,7 @@ import {
   SHARD_REMOVAL_LEVEL,
   STEP_GUARDS_LEVEL,
 } from '../../../base/feature-levels.js';
-import { formatSlots, parseSlots, SLOTS } from '../../../base/key-slot.js';
+import { formatSlots, parseSlots, SLOTS } from '../../../base/protocol/key-slot.js';
 import { OK, type Reply } from '../../resp/reply.js';
 import { dropArrival } from './migration-target.js';
 import { markRemoved } from './rebalance-changes.js';

@@ -2,10 +2,10 @@
 // from GROUPS JOIN, and a malformed entry would crash every member on every replay. The check
 // applies at all feature levels: it accepts everything that a released node generates.
 
-import { parseJson } from '../../../base/json.js';
-import { parseSlots, SLOTS } from '../../../base/key-slot.js';
-import { keyOfMarker } from '../../../base/marker-scripts.js';
-import { isCount } from '../../../base/numbers.js';
+import { parseSlots, SLOTS } from '../../../base/protocol/key-slot.js';
+import { keyOfMarker } from '../../../base/protocol/marker-scripts.js';
+import { parseJson } from '../../../base/text/json.js';
+import { isCount } from '../../../base/text/numbers.js';
 import {
   definitionProblem,
   type FeedDefinition,

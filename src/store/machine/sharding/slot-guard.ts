@@ -1,7 +1,7 @@
 // Checks, when a command runs, that this shard owns its keys and that no migration has frozen them.
 
 import { BASE_LEVEL, SHARD_CHANNELS_LEVEL } from '../../../base/feature-levels.js';
-import { KeySpan, keySlot } from '../../../base/key-slot.js';
+import { KeySpan, keySlot } from '../../../base/protocol/key-slot.js';
 import { arityMatches } from '../../commands/catalogue.js';
 import { keyPositions } from '../../commands/key-specifications.js';
 import type { Command } from '../../commands/spec.js';

@@ -1,7 +1,7 @@
 // This shard's view of slot ownership, and the addresses of the other shards. Every change of owner
 // raises the slot's epoch, so stale gossip has no effect.
 
-import { formatSlots, SLOTS } from '../../../base/key-slot.js';
+import { formatSlots, SLOTS } from '../../../base/protocol/key-slot.js';
 
 /** The address at which clients and other shards reach a member. */
 export interface MemberLocation {

@@ -4,7 +4,7 @@
 // must keep their names.
 
 import { SHARDING_LEVEL } from '../../../base/feature-levels.js';
-import { formatSlots, keySlot, parseSlots } from '../../../base/key-slot.js';
+import { formatSlots, keySlot, parseSlots } from '../../../base/protocol/key-slot.js';
 import type { Keyspace } from '../../keyspace/keyspace.js';
 import { ErrorReply } from '../../resp/reply.js';
 import { ArrivingValue } from '../../storage/rdb/migrated-value.js';

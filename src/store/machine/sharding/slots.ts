@@ -17,7 +17,7 @@ import {
   SHARD_RECOVERY_LEVEL,
   STEP_GUARDS_LEVEL,
 } from '../../../base/feature-levels.js';
-import { keySlot, parseSlots } from '../../../base/key-slot.js';
+import { keySlot, parseSlots } from '../../../base/protocol/key-slot.js';
 import type { FeedDefinition } from '../../commands/feeds/definition.js';
 import type { Command, CommandContext } from '../../commands/spec.js';
 import { type ErrorReply, OK, type Reply } from '../../resp/reply.js';

@@ -1,7 +1,7 @@
 // A new node without configured peers waits for a handshake from a node that lists it as a member,
 // and adopts that member list. After the grace period it forms a single-node cluster.
 
-import type { Clock, Timer } from '../../../platform/clock.js';
+import type { Clock, Timer } from '../../../platform/time/clock.js';
 import type { Hello } from '../../peer/handshake.js';
 import type { MemberAddress } from '../../peer/links.js';
 import { parseMembers } from '../membership/member-addresses.js';

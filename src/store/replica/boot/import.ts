@@ -4,10 +4,10 @@
 
 import { OperationalError } from '../../../base/errors.js';
 import type { Logger } from '../../../observe/logger.js';
-import type { Platform } from '../../../platform/platform.js';
 import { dataCommands } from '../../commands/registry.js';
 import type { LuaInterpreter } from '../../lua/lua-vm.js';
 import { Machine } from '../../machine/machine.js';
+import type { Platform } from '../../platform/platform.js';
 import { findForeignData, installStagedLog } from '../../storage/foreign-data.js';
 import type { Directives } from '../../storage/foreign-files.js';
 import type { LogStoreOptions } from '../../storage/log-store.js';

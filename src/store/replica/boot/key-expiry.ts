@@ -1,7 +1,7 @@
 // Reconstructs when a key or its hash fields expired. Expiry is not logged, so the key's commands
 // are replayed at their logged times on an otherwise empty state machine.
 
-import type { LogRecord } from '../../../base/log-entry.js';
+import type { LogRecord } from '../../base/log-entry.js';
 import type { EventName, KeyspaceListener } from '../../keyspace/events.js';
 import { NODE } from '../../machine/acl/users.js';
 import { DISCARD_RESULTS, type Machine } from '../../machine/machine.js';

@@ -3,9 +3,7 @@
 
 import { dirname, resolve } from 'node:path';
 import { OperationalError } from '../../../base/errors.js';
-import type { LoggedRecord, LogRecord, OriginRun } from '../../../base/log-entry.js';
-import type { Disk } from '../../../platform/disk.js';
-import type { Platform } from '../../../platform/platform.js';
+import type { Disk } from '../../../platform/files/disk.js';
 import type { Variables } from '../../backup/bucket.js';
 import {
   backupsByCluster,
@@ -21,11 +19,13 @@ import { readSegments } from '../../backup/read-log.js';
 import { explainReadError, retryIfReplaced } from '../../backup/removal.js';
 import type { BackupTarget } from '../../backup/target.js';
 import { survivingHistory } from '../../backup/timelines.js';
+import type { LoggedRecord, LogRecord, OriginRun } from '../../base/log-entry.js';
 import type { Catalogue } from '../../commands/catalogue.js';
 import { keysOf } from '../../commands/key-specifications.js';
 import { NODE, type UsersDump } from '../../machine/acl/users.js';
 import { Machine } from '../../machine/machine.js';
 import { PayloadReader } from '../../machine/payload.js';
+import type { Platform } from '../../platform/platform.js';
 import { AOF_DIRECTORY, baseName, seqOfIncr } from '../../storage/manifest.js';
 import { readAux } from '../../storage/rdb/aux-fields.js';
 import type { AuxFields } from '../../storage/rdb/format.js';

@@ -3,12 +3,12 @@
 // so that peers still recognize the member when it rejoins.
 
 import { OperationalError } from '../../../base/errors.js';
-import { parseJson } from '../../../base/json.js';
+import { parseJson } from '../../../base/text/json.js';
 import type { Logger } from '../../../observe/logger.js';
-import type { Disk } from '../../../platform/disk.js';
-import { certificateIn, type MemberKeys } from '../../../platform/member-keys.js';
-import type { Platform } from '../../../platform/platform.js';
+import type { Disk } from '../../../platform/files/disk.js';
 import { type OperatorTrust, type OwnKey, voucherText } from '../../peer/peer-net.js';
+import { certificateIn, type MemberKeys } from '../../platform/members/member-keys.js';
+import type { Platform } from '../../platform/platform.js';
 import type { Config } from '../../settings/load.js';
 
 const KEY_FILE = 'member.key';

@@ -5,7 +5,7 @@
 
 import { resolve } from 'node:path';
 import type { Logger } from '../../../observe/logger.js';
-import type { Disk } from '../../../platform/disk.js';
+import type { Disk } from '../../../platform/files/disk.js';
 import type { Roster } from '../../raft/types.js';
 import type { Config } from '../../settings/load.js';
 import { seeksCluster } from './seed-nodes.js';

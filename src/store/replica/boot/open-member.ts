@@ -1,12 +1,12 @@
 // Opens the directories of one member and recovers its state: identity, hard state, snapshot and
 // log. Everything is read and checked before the node listens.
 
-import { type ClockLag, NO_CLOCK_LAG } from '../../../base/clock-lag.js';
 import { OperationalError } from '../../../base/errors.js';
-import type { LoggedRecord } from '../../../base/log-entry.js';
-import type { SetAsideLog } from '../../../base/set-aside-log.js';
+import type { SetAsideLog } from '../../../base/reports/set-aside-log.js';
 import type { LogFields, Logger } from '../../../observe/logger.js';
-import type { Disk } from '../../../platform/disk.js';
+import type { Disk } from '../../../platform/files/disk.js';
+import { type ClockLag, NO_CLOCK_LAG } from '../../base/clock-lag.js';
+import type { LoggedRecord } from '../../base/log-entry.js';
 import { Machine } from '../../machine/machine.js';
 import { originName } from '../../machine/origins.js';
 import type { MemberAddress } from '../../peer/links.js';

@@ -1,8 +1,8 @@
 // Gives a keyspace its value file, before anything is loaded into it.
 
 import { dirname, resolve } from 'node:path';
-import type { Platform } from '../../../platform/platform.js';
 import type { Keyspace } from '../../keyspace/keyspace.js';
+import type { Platform } from '../../platform/platform.js';
 import type { Config } from '../../settings/load.js';
 import type { DiskSpace } from '../../storage/disk-space.js';
 import { ValueFile } from '../../storage/value-file.js';

@@ -4,14 +4,14 @@
 
 import { OperationalError } from '../../../base/errors.js';
 import { BASE_LEVEL, FLOOR_LEVEL, FLOOR_VERSION } from '../../../base/feature-levels.js';
-import type { Clock } from '../../../platform/clock.js';
-import { pause } from '../../../platform/deadline.js';
-import type { Platform } from '../../../platform/platform.js';
+import type { Clock } from '../../../platform/time/clock.js';
+import { pause } from '../../../platform/time/deadline.js';
 import { Dialer } from '../../peer/dialer.js';
 import { FrameDecoder, FrameKind } from '../../peer/frame.js';
 import { encodeJson, type MemberIdentity, PROTOCOL_VERSION } from '../../peer/handshake.js';
 import type { MemberAddress } from '../../peer/links.js';
 import type { PeerNet } from '../../peer/peer-net.js';
+import type { Platform } from '../../platform/platform.js';
 import { FIRST_FORMAT, oldestFormatIn } from '../../storage/data-format.js';
 import { AOF_DIRECTORY } from '../../storage/manifest.js';
 import { SealFile } from '../../storage/stable-seal.js';

@@ -2,12 +2,12 @@
 
 import { basename, dirname, resolve } from 'node:path';
 import type { Logger } from '../../../observe/logger.js';
-import type { Disk } from '../../../platform/disk.js';
-import type { Platform } from '../../../platform/platform.js';
+import type { Disk } from '../../../platform/files/disk.js';
 import { pointTooEarlyError } from '../../backup/catalogue.js';
 import { isWithin, type RestorePoint, reaches, type TimedIndex } from '../../backup/moment.js';
 import { LuaInterpreter } from '../../lua/lua-vm.js';
 import { DISCARD_RESULTS, type Machine } from '../../machine/machine.js';
+import type { Platform } from '../../platform/platform.js';
 import type { EntryMark } from '../../settings/entry-mark.js';
 import { findBackup, type OwnBackup } from '../../storage/backup.js';
 import { AOF_DIRECTORY } from '../../storage/manifest.js';

@@ -2,7 +2,7 @@
 // commands of append-only files.
 
 import { OperationalError } from '../../../base/errors.js';
-import type { Disk } from '../../../platform/disk.js';
+import type { Disk } from '../../../platform/files/disk.js';
 import { dataCommands } from '../../commands/registry.js';
 import { withoutTrimLimit } from '../../commands/streams/trimming.js';
 import { DATABASE_COUNT } from '../../keyspace/keyspace.js';

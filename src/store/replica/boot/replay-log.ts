@@ -2,9 +2,9 @@
 // starts with only the tail in memory, like a member that has been running all along.
 
 import type { Logger } from '../../../observe/logger.js';
-import type { Clock } from '../../../platform/clock.js';
-import { Pacer } from '../../../platform/pacer.js';
+import type { Clock } from '../../../platform/time/clock.js';
 import { DISCARD_RESULTS } from '../../machine/machine.js';
+import { Pacer } from '../../platform/pacer.js';
 import type { SnapshotMeta } from '../../raft/types.js';
 import type { RecordBatches } from '../../storage/read-log.js';
 import { entryOf } from '../writes/core-entry.js';

@@ -4,8 +4,8 @@
 
 import { OperationalError } from '../../../base/errors.js';
 import { FLOOR_LEVEL } from '../../../base/feature-levels.js';
-import type { Disk } from '../../../platform/disk.js';
-import { scratchDirectory } from '../../../platform/scratch-file.js';
+import type { Disk } from '../../../platform/files/disk.js';
+import { scratchDirectory } from '../../../platform/files/scratch-file.js';
 import type { Variables } from '../../backup/bucket.js';
 import { hasBackups, olderBackupError, type StoredBackup } from '../../backup/catalogue.js';
 import { restoredClusterId } from '../../backup/lineage.js';

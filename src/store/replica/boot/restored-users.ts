@@ -3,10 +3,10 @@
 
 import { dirname } from 'node:path';
 import { OperationalError } from '../../../base/errors.js';
-import type { Disk } from '../../../platform/disk.js';
-import { RedisConfReader, textOfBytes } from '../../../platform/redis-conf-file.js';
+import type { Disk } from '../../../platform/files/disk.js';
 import { FEATURE_LEVEL } from '../../commands/spec.js';
 import type { Users } from '../../machine/acl/users.js';
+import { RedisConfReader, textOfBytes } from '../../platform/redis-conf-file.js';
 import { ErrorReply } from '../../resp/reply.js';
 import {
   type ConfiguredUser,

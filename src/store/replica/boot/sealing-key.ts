@@ -1,9 +1,9 @@
 // The private key with which this node opens its copy of the shard secret. Like the member key, it
 // is a file in the raft directory, which is not part of any backup.
 
-import type { Platform } from '../../../platform/platform.js';
-import { SealingKey } from '../../../platform/sealed-box.js';
 import { isHex256 } from '../../machine/sharding/shard-secrets.js';
+import type { Platform } from '../../platform/platform.js';
+import { SealingKey } from '../../platform/sealed-box.js';
 
 const OWNER_ONLY = 0o600;
 

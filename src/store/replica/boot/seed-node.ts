@@ -1,17 +1,21 @@
 // A client for a seed node's HTTP API. An attacker may impersonate the seed or eavesdrop, so both
 // ends prove that they know the cluster password without sending it.
 
-import { asciiText } from '../../../base/text-encoding.js';
-import { constantTimeEqual } from '../../../platform/checksum.js';
-import type { Entropy } from '../../../platform/entropy.js';
-import { type HttpReply, type HttpTarget, httpRequest } from '../../../platform/http-client.js';
+import { asciiText } from '../../../base/text/text-encoding.js';
+import { constantTimeEqual } from '../../../platform/crypto/checksum.js';
+import type { Entropy } from '../../../platform/crypto/entropy.js';
 import {
   type Challenge,
   type PasswordKeys,
   proofOfAnswer,
   proofOfRequest,
-} from '../../../platform/password-proof.js';
-import { readSmallFile } from '../../../platform/small-file.js';
+} from '../../../platform/crypto/password-proof.js';
+import { readSmallFile } from '../../../platform/files/small-file.js';
+import {
+  type HttpReply,
+  type HttpTarget,
+  httpRequest,
+} from '../../../platform/http/http-client.js';
 import type { Config } from '../../settings/load.js';
 
 /** Long, because the cluster answers a join request only after the membership change. */

@@ -4,10 +4,10 @@
 
 import { type Endpoint, formatEndpoint, isLoopback, isWildcard } from '../../../config/endpoint.js';
 import type { Logger } from '../../../observe/logger.js';
-import type { Clock, Timer } from '../../../platform/clock.js';
-import type { Entropy } from '../../../platform/entropy.js';
-import { type HttpTarget, resolveTargets } from '../../../platform/http-client.js';
-import { PasswordKeys } from '../../../platform/password-proof.js';
+import type { Entropy } from '../../../platform/crypto/entropy.js';
+import { PasswordKeys } from '../../../platform/crypto/password-proof.js';
+import { type HttpTarget, resolveTargets } from '../../../platform/http/http-client.js';
+import type { Clock, Timer } from '../../../platform/time/clock.js';
 import type { MemberProfile } from '../../peer/handshake.js';
 import type { Config } from '../../settings/load.js';
 import { SeedNode } from './seed-node.js';

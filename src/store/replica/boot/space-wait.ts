@@ -2,9 +2,9 @@
 // supervisor would restart it in a loop.
 
 import type { Logger } from '../../../observe/logger.js';
-import { pause } from '../../../platform/deadline.js';
-import { isDiskFull } from '../../../platform/disk-fault.js';
-import type { Platform } from '../../../platform/platform.js';
+import { isDiskFull } from '../../../platform/files/disk-fault.js';
+import { pause } from '../../../platform/time/deadline.js';
+import type { Platform } from '../../platform/platform.js';
 import type { Config } from '../../settings/load.js';
 
 const POLL_MS = 500;

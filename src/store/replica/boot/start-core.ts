@@ -1,9 +1,9 @@
 // Creates the Raft core from the state recovered from disk.
 
 import { BASE_LEVEL } from '../../../base/feature-levels.js';
-import type { LoggedRecord } from '../../../base/log-entry.js';
-import { Rng } from '../../../base/rng.js';
-import type { Platform } from '../../../platform/platform.js';
+import type { LoggedRecord } from '../../base/log-entry.js';
+import { Rng } from '../../base/rng.js';
+import type { Platform } from '../../platform/platform.js';
 import { RaftCore } from '../../raft/core.js';
 import { membershipOf } from '../../raft/membership.js';
 import { leaseConfigOf } from '../../raft/read-lease.js';

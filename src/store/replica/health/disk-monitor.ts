@@ -7,7 +7,7 @@ import {
   hasAny,
   RESIGNS,
   SHORT_OF_SPACE,
-} from '../../../base/conditions.js';
+} from '../../../base/protocol/conditions.js';
 import type { DiskStatus } from '../group.js';
 import type { GroupContext } from '../group-context.js';
 import type { FlushLatency } from './flush-latency.js';

@@ -1,4 +1,4 @@
-// The conditions of all members (base/conditions.ts), as this node knows them. Each member reports
+// The conditions of all members (base/protocol/conditions.ts), as this node knows them. Each member reports
 // its own conditions to the others, which add what they observe on their links.
 
 import {
@@ -9,7 +9,7 @@ import {
   SHORT_OF_SPACE,
   type Standing,
   standingOf,
-} from '../../../base/conditions.js';
+} from '../../../base/protocol/conditions.js';
 import type { DiskFailure, HealthReport } from '../../peer/health-codec.js';
 import { allMembers } from '../../raft/membership.js';
 import { majority } from '../../raft/quorum.js';

@@ -5,14 +5,14 @@
 // A preferred voter that fails to take over, or loses leadership soon afterwards, must stay healthy
 // twice as long before the next attempt. Every node counts these failures, since any may lead next.
 
-import { nextBackoffMs } from '../../../base/backoff.js';
+import { nextBackoffMs } from '../../../base/async/backoff.js';
 import {
   CONDITION,
   conditionNames,
   hasAny,
   RESIGNS,
   SHORT_OF_SPACE,
-} from '../../../base/conditions.js';
+} from '../../../base/protocol/conditions.js';
 import { priorityOf } from '../../raft/placement.js';
 import type { GroupContext } from '../group-context.js';
 import type { MemberLookup } from '../membership/member-facts.js';

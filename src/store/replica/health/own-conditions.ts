@@ -1,6 +1,6 @@
 // Reads this node's conditions from the components that detect them.
 
-import { CONDITION, type ConditionSet } from '../../../base/conditions.js';
+import { CONDITION, type ConditionSet } from '../../../base/protocol/conditions.js';
 import type { Replica, ReplicaParts } from '../replica.js';
 
 /** Bytes of clients' writes that may wait on this node. */

@@ -2,7 +2,7 @@
 // healthy. These times restart with each term and after a pause of this node, so a leader never
 // acts on old observations.
 
-import { BEHIND_MS } from '../../../base/conditions.js';
+import { BEHIND_MS } from '../../../base/protocol/conditions.js';
 import type { PeerStatus } from '../../raft/types.js';
 import type { GroupContext } from '../group-context.js';
 import { LogAges } from '../membership/log-ages.js';

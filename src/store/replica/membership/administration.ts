@@ -4,7 +4,6 @@
 // second one.
 
 import { formatEndpoint } from '../../../config/endpoint.js';
-import { waitUntil } from '../../../platform/wait-until.js';
 import {
   type AdminOutcome,
   type AdminRequest,
@@ -15,6 +14,7 @@ import {
 } from '../../peer/admin-codec.js';
 import type { AuthenticatedPeer, HandshakeRefusal } from '../../peer/handshake.js';
 import type { MemberAddress } from '../../peer/links.js';
+import { waitUntil } from '../../platform/wait-until.js';
 import { allMembers, isJoint } from '../../raft/membership.js';
 import { type WantedRole, wantedRole } from '../../raft/placement.js';
 import { rosterMember } from '../../raft/roster.js';

@@ -1,7 +1,7 @@
 // Lets a member find out, in one round trip, that another member has applied an entry. The other
 // member holds its answer until it has, or until a time limit. WAIT counts these answers.
 
-import type { Clock } from '../../../platform/clock.js';
+import type { Clock } from '../../../platform/time/clock.js';
 
 /** The report topic, which the index follows. The report is the member's applied index. */
 export const APPLIED_REPORT = 'applied ';

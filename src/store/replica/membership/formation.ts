@@ -3,7 +3,7 @@
 // beside the node that still has the data. A member that was added later is not configured, so it
 // delays the election only once it has made contact.
 
-import { nextBackoffMs } from '../../../base/backoff.js';
+import { nextBackoffMs } from '../../../base/async/backoff.js';
 import { formatEndpoint } from '../../../config/endpoint.js';
 import type { LogFields } from '../../../observe/logger.js';
 import type { MemberAddress } from '../../peer/links.js';

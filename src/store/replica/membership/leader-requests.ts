@@ -2,7 +2,7 @@
 // request, so the copy sent to its successor is marked as a retry. If no successor appears soon,
 // the outcome is unknown. Every request gets exactly one response.
 
-import type { Clock, Timer } from '../../../platform/clock.js';
+import type { Clock, Timer } from '../../../platform/time/clock.js';
 import type { AdminOutcome, AdminRequest, AdminResponse } from '../../peer/admin-codec.js';
 
 export interface LeaderRequestsParts {

@@ -1,7 +1,7 @@
 // Parses and formats member addresses (`host:port`), member lists (`id=host:port,...`) and the
 // stored roster.
 
-import { parseJson } from '../../../base/json.js';
+import { parseJson } from '../../../base/text/json.js';
 import { formatEndpoint } from '../../../config/endpoint.js';
 import type { MemberAddress } from '../../peer/links.js';
 import { rosterFrom } from '../../raft/membership-json.js';

@@ -1,6 +1,6 @@
 // The input and the output of the functions that plan membership changes.
 
-import type { Standing } from '../../../base/conditions.js';
+import type { Standing } from '../../../base/protocol/conditions.js';
 import type { Roster } from '../../raft/types.js';
 import type { HealthTimes } from '../health/standing-times.js';
 import type { DeclaredPlacement } from './declared-placement.js';

@@ -1,6 +1,6 @@
 // The members as an operator sees them (RAFT.LISTPEERS, INFO, metrics).
 
-import { conditionNames } from '../../../base/conditions.js';
+import { conditionNames } from '../../../base/protocol/conditions.js';
 import type { MemberProfile } from '../../peer/handshake.js';
 import type { PeerLinks } from '../../peer/links.js';
 import { allMembers, isJoint, sameMembership } from '../../raft/membership.js';

@@ -1,7 +1,7 @@
 // Collects status reports from the members on demand, so that any node can show the whole cluster.
 // An order is a report whose topic makes the member act.
 
-import type { Clock } from '../../../platform/clock.js';
+import type { Clock } from '../../../platform/time/clock.js';
 import type { AdminRequest, AdminResponse } from '../../peer/admin-codec.js';
 import type { Reports } from '../group.js';
 import { APPLIED_HOLD_MS, APPLIED_REPORT } from './applied-queries.js';

@@ -2,7 +2,7 @@
 // whether this node is one. The roster in the core decides who the members are. The list this node
 // was started with is used until there is a roster.
 
-import type { SetAsideLog } from '../../../base/set-aside-log.js';
+import type { SetAsideLog } from '../../../base/reports/set-aside-log.js';
 import { formatEndpoint } from '../../../config/endpoint.js';
 import type { MemberIdentity, MemberProfile } from '../../peer/handshake.js';
 import type { MemberAddress } from '../../peer/links.js';

@@ -1,8 +1,8 @@
 // Plans the membership changes that an operator requests, or explains a refusal. A change is
 // refused if the live voters would not form a quorum afterwards.
 
-import { CONDITION, conditionNames, standingOf } from '../../../base/conditions.js';
-import { REPLY_PHRASES } from '../../../base/error-replies.js';
+import { CONDITION, conditionNames, standingOf } from '../../../base/protocol/conditions.js';
+import { REPLY_PHRASES } from '../../../base/protocol/error-replies.js';
 import { FIELD_LENGTH_MAX } from '../../peer/handshake.js';
 import { allMembers } from '../../raft/membership.js';
 import {

@@ -3,7 +3,7 @@
 // confirmed that it is empty. Until then the node refuses clients, because a peer may have data
 // too.
 
-import type { LoggedRecord } from '../../../base/log-entry.js';
+import type { LoggedRecord } from '../../base/log-entry.js';
 import type { Machine } from '../../machine/machine.js';
 import type { MemberAddress } from '../../peer/links.js';
 import type { RaftCore } from '../../raft/core.js';

@@ -6,7 +6,7 @@
 // and acknowledgements are not (isKnown). Each member's last greeting is kept, because the leader
 // plans membership changes from it.
 
-import { REPLY_PHRASES } from '../../../base/error-replies.js';
+import { REPLY_PHRASES } from '../../../base/protocol/error-replies.js';
 import type { AuthenticatedPeer, HandshakeRefusal, Hello } from '../../peer/handshake.js';
 import { refusalOf } from '../../peer/handshake.js';
 import { allMembers } from '../../raft/membership.js';

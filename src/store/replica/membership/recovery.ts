@@ -1,11 +1,11 @@
 // RAFT.RECOVER: makes this voter or read replica the only voter, on a new timeline, after checking
 // that neither it nor any member that it reaches still has a leader.
 
-import { parseJson } from '../../../base/json.js';
-import { restoreCommand, SET_ASIDE_RUNBOOK } from '../../../base/set-aside-log.js';
-import { isoTime } from '../../../platform/iso-time.js';
-import { waitUntil } from '../../../platform/wait-until.js';
+import { restoreCommand, SET_ASIDE_RUNBOOK } from '../../../base/reports/set-aside-log.js';
+import { parseJson } from '../../../base/text/json.js';
+import { isoTime } from '../../../platform/time/iso-time.js';
 import type { AdminOutcome } from '../../peer/admin-codec.js';
+import { waitUntil } from '../../platform/wait-until.js';
 import { allMembers } from '../../raft/membership.js';
 import { uuidOf } from '../../raft/roster.js';
 import { ancestorsAfter, type Timeline } from '../../raft/timeline.js';

@@ -2,7 +2,7 @@
 // this member has taken none since it started.
 
 import { OperationalError } from '../../../base/errors.js';
-import type { DiskFile } from '../../../platform/disk.js';
+import type { DiskFile } from '../../../platform/files/disk.js';
 import type { DataCopy, LogCopy } from '../../backup/copy.js';
 import type { SnapshotFile } from '../../storage/log-store.js';
 import { readAux } from '../../storage/rdb/aux-fields.js';

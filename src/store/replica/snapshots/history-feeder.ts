@@ -2,7 +2,7 @@
 // than a snapshot. They go as ordinary append messages with a limited window. It ends when the
 // member has reached the log in memory, from which the core continues.
 
-import { Pacer } from '../../../platform/pacer.js';
+import { Pacer } from '../../platform/pacer.js';
 import type { BulkProgress } from '../../raft/types.js';
 import { HistoryReader } from '../../storage/log-history.js';
 import type { SnapshotPosition } from '../../storage/log-store.js';

@@ -1,7 +1,7 @@
 // Exports an RDB file for Redis replicas. It contains keys and functions, but no users or settings.
 
-import { readBytes } from '../../../platform/disk.js';
-import { Pacer } from '../../../platform/pacer.js';
+import { readBytes } from '../../../platform/files/disk.js';
+import { Pacer } from '../../platform/pacer.js';
 import { FUNCTIONS } from '../../storage/rdb/format.js';
 import { SnapshotWriter } from '../../storage/rdb/snapshot-writer.js';
 import type { SnapshotSink } from '../../storage/snapshot-sink.js';

@@ -2,12 +2,12 @@
 // archived, unless the backup stops making progress.
 
 import { OperationalError } from '../../../base/errors.js';
-import type { LoggedRecord } from '../../../base/log-entry.js';
-import { pause } from '../../../platform/deadline.js';
-import { Pacer } from '../../../platform/pacer.js';
+import { pause } from '../../../platform/time/deadline.js';
 import type { CopiedSegment, LogCopy } from '../../backup/copy.js';
 import type { LogPosition } from '../../backup/moment.js';
+import type { LoggedRecord } from '../../base/log-entry.js';
 import type { Machine } from '../../machine/machine.js';
+import { Pacer } from '../../platform/pacer.js';
 import { HistoryReader } from '../../storage/log-history.js';
 import { segmentHeader } from '../../storage/segment.js';
 import type { GroupContext } from '../group-context.js';

@@ -9,7 +9,7 @@
 
 import { dirname } from 'node:path';
 import { assert } from '../../../base/assert.js';
-import { waitUntil } from '../../../platform/wait-until.js';
+import { waitUntil } from '../../platform/wait-until.js';
 import type { SnapshotMeta } from '../../raft/types.js';
 import type { DiskSpace } from '../../storage/disk-space.js';
 import { linkDump } from '../../storage/dump-file.js';

@@ -2,10 +2,10 @@
 // cheaper, and otherwise the newest snapshot. If either is corrupt, it takes a new snapshot. Each
 // member has at most one stream.
 
-import { Pacer } from '../../../platform/pacer.js';
-import { waitUntil } from '../../../platform/wait-until.js';
 import type { AuthenticatedPeer, HandshakeRefusal, MemberIdentity } from '../../peer/handshake.js';
 import type { MemberAddress } from '../../peer/links.js';
+import { Pacer } from '../../platform/pacer.js';
+import { waitUntil } from '../../platform/wait-until.js';
 import type { SnapshotFile, SnapshotPosition } from '../../storage/log-store.js';
 import { verifyRdb } from '../../storage/rdb/reader.js';
 import { feedHistory } from './history-feeder.js';

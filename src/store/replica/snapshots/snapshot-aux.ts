@@ -3,8 +3,8 @@
 
 import { OperationalError } from '../../../base/errors.js';
 import { BASE_LEVEL, KEY_LAYOUT_LEVEL } from '../../../base/feature-levels.js';
-import { parseJson } from '../../../base/json.js';
-import { isTermHistory } from '../../../base/term-history.js';
+import { parseJson } from '../../../base/text/json.js';
+import { isTermHistory } from '../../base/term-history.js';
 import type { Digest } from '../../keyspace/digest.js';
 import type { Machine, MachineState } from '../../machine/machine.js';
 import { isPartField, mustBeKnown } from '../../machine/parts.js';

@@ -9,7 +9,7 @@
 // the file size, for flow control. The acknowledgement is repeated as a keep-alive while the
 // snapshot loads, and then the sender gets the result.
 
-import type { Clock, Timer } from '../../../platform/clock.js';
+import type { Clock, Timer } from '../../../platform/time/clock.js';
 import type { AcceptedLink } from '../../peer/acceptor.js';
 import { FrameKind } from '../../peer/frame.js';
 import {

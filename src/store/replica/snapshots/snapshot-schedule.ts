@@ -1,7 +1,7 @@
 // Decides when a snapshot is due. A snapshot rewrites all data, so it must be justified: by the
 // growth of the log, the cost of replaying it, a large deletion, or the daily digest comparison.
 
-import type { Clock } from '../../../platform/clock.js';
+import type { Clock } from '../../../platform/time/clock.js';
 import { WORK_PER_MS } from '../../keyspace/work.js';
 import type { Machine } from '../../machine/machine.js';
 import type { LogStore } from '../../storage/log-store.js';

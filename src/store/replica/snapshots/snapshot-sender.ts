@@ -3,8 +3,8 @@
 // stays readable even if the snapshot is replaced. A limited window is in flight. Without progress
 // the attempt fails, and the core asks for another one if the member still needs it.
 
-import type { Timer } from '../../../platform/clock.js';
-import { type Disk, type DiskFile, readBytes } from '../../../platform/disk.js';
+import { type Disk, type DiskFile, readBytes } from '../../../platform/files/disk.js';
+import type { Timer } from '../../../platform/time/clock.js';
 import { Dialer, type DialerOptions } from '../../peer/dialer.js';
 import { FrameKind } from '../../peer/frame.js';
 import type { MemberAddress } from '../../peer/links.js';

@@ -2,7 +2,7 @@
 // verify it.
 
 import { assert } from '../../../base/assert.js';
-import { Pacer } from '../../../platform/pacer.js';
+import { Pacer } from '../../platform/pacer.js';
 import type { SnapshotMeta } from '../../raft/types.js';
 import type { AuxFields } from '../../storage/rdb/format.js';
 import { verifyRdb } from '../../storage/rdb/reader.js';

@@ -3,9 +3,9 @@
 // core, and installed once all earlier disk writes are durable.
 
 import { assert } from '../../../base/assert.js';
-import { Pacer } from '../../../platform/pacer.js';
 import type { Keyspace } from '../../keyspace/keyspace.js';
 import type { MachineState } from '../../machine/machine.js';
+import { Pacer } from '../../platform/pacer.js';
 import type { SnapshotMeta } from '../../raft/types.js';
 import type { DiskSpace } from '../../storage/disk-space.js';
 import { loadRdb } from '../../storage/rdb/reader.js';

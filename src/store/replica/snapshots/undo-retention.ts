@@ -2,8 +2,8 @@
 // unless the disk needs the space. A failure here never stops a snapshot.
 
 import type { Logger } from '../../../observe/logger.js';
-import type { Clock } from '../../../platform/clock.js';
-import type { Disk } from '../../../platform/disk.js';
+import type { Disk } from '../../../platform/files/disk.js';
+import type { Clock } from '../../../platform/time/clock.js';
 import {
   createUndoCopy,
   listUndoCopies,

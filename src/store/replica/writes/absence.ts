@@ -2,7 +2,7 @@
 // written newer values through other members, while their old commands still wait here. After an
 // absence, the member therefore holds its writes until it has read which connections have ended.
 
-import type { Clock } from '../../../platform/clock.js';
+import type { Clock } from '../../../platform/time/clock.js';
 
 export interface AbsenceParts {
   readonly core: {

@@ -2,8 +2,8 @@
 // delays its acknowledgements, which closes the leader's send window. Only committed entries count,
 // and applying those needs nothing from the leader, so the delay always ends.
 
-import type { LoggedRecord } from '../../../base/log-entry.js';
-import { RingBuffer } from '../../../base/ring-buffer.js';
+import { RingBuffer } from '../../../base/collections/ring-buffer.js';
+import type { LoggedRecord } from '../../base/log-entry.js';
 import type { RaftCore } from '../../raft/core.js';
 import type { AppendResponse, Message } from '../../raft/messages.js';
 import { ENTRY_OVERHEAD_BYTES } from '../../storage/log-tail.js';

@@ -1,6 +1,6 @@
 // Measures write latency by stage on the leader. It samples one entry at a time.
 
-import type { Clock } from '../../../platform/clock.js';
+import type { Clock } from '../../../platform/time/clock.js';
 import { LatencyWindow } from '../../storage/latency-window.js';
 import type { WriteStages } from '../group.js';
 

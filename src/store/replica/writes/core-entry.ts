@@ -1,6 +1,6 @@
 // Converts log records, from disk or from peers, into Raft entries.
 
-import type { LoggedRecord, LogRecord } from '../../../base/log-entry.js';
+import type { LoggedRecord, LogRecord } from '../../base/log-entry.js';
 import { membershipFrom } from '../../raft/membership-json.js';
 import type { Entry, Membership } from '../../raft/types.js';
 import { decodeRecord } from '../../storage/record.js';

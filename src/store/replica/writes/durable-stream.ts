@@ -3,7 +3,7 @@
 // disk with a term that the node does not know after a crash.
 
 import { assert } from '../../../base/assert.js';
-import { RingBuffer } from '../../../base/ring-buffer.js';
+import { RingBuffer } from '../../../base/collections/ring-buffer.js';
 import type { HardState } from '../../raft/types.js';
 
 export interface DurableSinks {

@@ -3,9 +3,9 @@
 
 import { OperationalError } from '../../../base/errors.js';
 import { FLOOR_LEVEL } from '../../../base/feature-levels.js';
-import type { LoggedRecord, LogRecord } from '../../../base/log-entry.js';
-import { MissingValueError } from '../../../base/value-storage.js';
 import type { Logger } from '../../../observe/logger.js';
+import type { LoggedRecord, LogRecord } from '../../base/log-entry.js';
+import { MissingValueError } from '../../base/value-storage.js';
 import type { Machine, ResultSink } from '../../machine/machine.js';
 import type { EntryMark } from '../../settings/entry-mark.js';
 import { crcOf } from '../../storage/record.js';

@@ -1,8 +1,8 @@
 // Encodes a new entry on the leader, with the values that must be identical on all members: the
 // time, the random seed and the memory limits.
 
-import type { LoggedRecord, LogRecord } from '../../../base/log-entry.js';
-import type { Entropy } from '../../../platform/entropy.js';
+import type { Entropy } from '../../../platform/crypto/entropy.js';
+import type { LoggedRecord, LogRecord } from '../../base/log-entry.js';
 import { encodeRecord } from '../../storage/record.js';
 import type { ClusterTime } from '../cluster-time.js';
 

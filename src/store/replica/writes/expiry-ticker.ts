@@ -1,7 +1,7 @@
 // Lets the leader append a tick entry when the next key expires: keys expire by the time in the
 // log, which would stand still without writes.
 
-import type { Clock, Timer } from '../../../platform/clock.js';
+import type { Clock, Timer } from '../../../platform/time/clock.js';
 import type { ClusterTime } from '../cluster-time.js';
 
 /** Minimum interval between ticks, so that keys with close deadlines share a tick. */

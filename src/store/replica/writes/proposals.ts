@@ -7,7 +7,7 @@
 // data. A no-op takes its sequence number, and whichever of the two reaches the log first wins.
 
 import { assert } from '../../../base/assert.js';
-import { RingBuffer } from '../../../base/ring-buffer.js';
+import { RingBuffer } from '../../../base/collections/ring-buffer.js';
 import { NODE } from '../../machine/acl/users.js';
 import type { ResultSink } from '../../machine/machine.js';
 import {

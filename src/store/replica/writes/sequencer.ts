@@ -3,7 +3,7 @@
 // repeats and gaps; the sequencer only keeps most of them out of the log.
 
 import { assert } from '../../../base/assert.js';
-import type { LogRecord, OriginRun, WriteRun } from '../../../base/log-entry.js';
+import type { LogRecord, OriginRun, WriteRun } from '../../base/log-entry.js';
 import type { GatheredPayload } from '../../machine/payload.js';
 
 export interface OriginBatch extends GatheredPayload {

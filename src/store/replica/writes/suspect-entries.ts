@@ -4,12 +4,12 @@
 // log. If it dies again, the next start finds the note. A watchdog thread logs an entry that runs
 // for long. Either entry is only a suspect, and may have been acknowledged.
 
-import type { LoggedRecord } from '../../../base/log-entry.js';
 import type { Logger } from '../../../observe/logger.js';
-import type { CrashNote } from '../../../platform/crash-note.js';
-import type { EntryWatchdog } from '../../../platform/entry-watchdog.js';
-import type { Platform } from '../../../platform/platform.js';
+import type { LoggedRecord } from '../../base/log-entry.js';
 import type { Machine } from '../../machine/machine.js';
+import type { Platform } from '../../platform/platform.js';
+import type { CrashNote } from '../../platform/watchdog/crash-note.js';
+import type { EntryWatchdog } from '../../platform/watchdog/entry-watchdog.js';
 import { nextCommand } from '../../resp/request.js';
 import type { Config } from '../../settings/load.js';
 import { crcOf } from '../../storage/record.js';

@@ -5,7 +5,7 @@
 // Everything is sent within a few milliseconds. That also bounds the delay if a follower of the
 // quorum stalls, because the next one to acknowledge takes its place (raft/replication.ts).
 
-import type { Timer } from '../../../platform/clock.js';
+import type { Timer } from '../../../platform/time/clock.js';
 import type { GroupContext } from '../group-context.js';
 
 /** The leader is short of CPU time while it works for more than this share of the time. */

@@ -6,7 +6,7 @@
 
 import { assert } from '../../../base/assert.js';
 import { FLOOR_LEVEL } from '../../../base/feature-levels.js';
-import type { LoggedRecord, MemoryLimits } from '../../../base/log-entry.js';
+import type { LoggedRecord, MemoryLimits } from '../../base/log-entry.js';
 import type { Machine } from '../../machine/machine.js';
 import { nodeIdOf, originName } from '../../machine/origins.js';
 import { checkPayload } from '../../machine/payload.js';

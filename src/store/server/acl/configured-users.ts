@@ -7,8 +7,8 @@
 
 import { ConfigError } from '../../../config/problem.js';
 import type { Logger } from '../../../observe/logger.js';
-import { sha256 } from '../../../platform/checksum.js';
-import type { Disk } from '../../../platform/disk.js';
+import { sha256 } from '../../../platform/crypto/checksum.js';
+import type { Disk } from '../../../platform/files/disk.js';
 import type { Catalogue } from '../../commands/catalogue.js';
 import { FEATURE_LEVEL } from '../../commands/spec.js';
 import { NODE, Users } from '../../machine/acl/users.js';

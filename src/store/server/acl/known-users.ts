@@ -8,8 +8,8 @@
 
 import { USER_CHANGES_LEVEL } from '../../../base/feature-levels.js';
 import type { Logger } from '../../../observe/logger.js';
-import { sha256 } from '../../../platform/checksum.js';
-import { appendTo, type Disk, syncFile } from '../../../platform/disk.js';
+import { sha256 } from '../../../platform/crypto/checksum.js';
+import { appendTo, type Disk, syncFile } from '../../../platform/files/disk.js';
 import { type UserDump, Users, type UsersDump } from '../../machine/acl/users.js';
 import type { Server } from '../server.js';
 

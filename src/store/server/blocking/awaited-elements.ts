@@ -2,7 +2,7 @@
 // a push serves them before any other command runs, so a lock's holder can push a signal and delete
 // the key at once. Here their pops are separate writes, possibly from other members.
 
-import { pause } from '../../../platform/deadline.js';
+import { pause } from '../../../platform/time/deadline.js';
 import { typeName } from '../../keyspace/value.js';
 import { passReadBarrier } from '../read-barrier.js';
 import type { AwaitedKeys, Server } from '../server.js';

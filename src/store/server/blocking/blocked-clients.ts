@@ -9,7 +9,7 @@
 // its elements return (connection/pops/unsent-pops.ts). waiter.ts lists a blocked client's states.
 
 import { assert } from '../../../base/assert.js';
-import type { Rng } from '../../../base/rng.js';
+import type { Rng } from '../../base/rng.js';
 import type { KeyWait } from '../../commands/key-wait.js';
 import type { Command } from '../../commands/spec.js';
 import { Undecided } from '../../machine/sharding/slot-guard.js';

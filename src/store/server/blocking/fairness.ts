@@ -3,7 +3,7 @@
 // log adds a random delay to its own. A busy follower may never get to try, so every node also
 // delays occasionally.
 
-import type { Rng } from '../../../base/rng.js';
+import type { Rng } from '../../base/rng.js';
 
 /** Long enough for a follower to see an element and propose a pop. */
 const DELAY_MS_MAX = 4;

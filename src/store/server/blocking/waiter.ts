@@ -11,7 +11,7 @@
 // check or the pop has found nothing. This class holds the state, and blocked-clients.ts drives it.
 
 import { assert } from '../../../base/assert.js';
-import type { Clock, Timer } from '../../../platform/clock.js';
+import type { Clock, Timer } from '../../../platform/time/clock.js';
 import type { KeyWait } from '../../commands/key-wait.js';
 import type { Command } from '../../commands/spec.js';
 import type { Reply } from '../../resp/reply.js';

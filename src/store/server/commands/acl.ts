@@ -1,7 +1,7 @@
 // ACL: the users and their rules. All members share them (machine/acl/users.ts), so a change goes
 // through the log, with hashes instead of passwords.
 
-import { systemEntropy } from '../../../platform/entropy.js';
+import { systemEntropy } from '../../../platform/crypto/entropy.js';
 import { integer } from '../../commands/arguments.js';
 import { arityMatches } from '../../commands/catalogue.js';
 import { NOT_FROM_SCRIPTS, NOT_INTEGER, wrongArity } from '../../commands/errors.js';

@@ -1,9 +1,9 @@
 // CLIENT KILL, PAUSE, UNPAUSE and UNBLOCK: at the node that receives the command, and at the other
 // members of its shard (shard-orders.ts).
 
-import { waitUntil } from '../../../platform/wait-until.js';
 import { integer, milliseconds } from '../../commands/arguments.js';
 import { NOT_INTEGER, SYNTAX } from '../../commands/errors.js';
+import { waitUntil } from '../../platform/wait-until.js';
 import { ErrorReply, OK } from '../../resp/reply.js';
 import type { Client } from '../client.js';
 import type { Serve } from '../command.js';

@@ -1,7 +1,7 @@
 // Valkey 9's filters for CLIENT LIST and CLIENT KILL. A NOT- prefix negates a filter. If a filter
 // is repeated, the last one wins. SCOPE, which Valkey lacks, says whether other members take part.
 
-import { splitHostPort } from '../../../base/host-port.js';
+import { splitHostPort } from '../../../base/addresses/host-port.js';
 import { databaseIndex, integer } from '../../commands/arguments.js';
 import { SYNTAX } from '../../commands/errors.js';
 import { ErrorReply } from '../../resp/reply.js';

@@ -1,11 +1,11 @@
 // CLUSTER, for clients in Cluster mode. Each Raft group appears as a shard whose master is the
 // leader. An unsharded cluster appears as one shard with all slots.
 
-import { keySlot, SLOTS } from '../../../base/key-slot.js';
-import { sha1Hex } from '../../../base/sha1.js';
-import { waitUntil } from '../../../platform/wait-until.js';
+import { keySlot, SLOTS } from '../../../base/protocol/key-slot.js';
+import { sha1Hex } from '../../base/sha1.js';
 import { integer } from '../../commands/arguments.js';
 import type { Args, CommandFacts, CommandFlag } from '../../commands/spec.js';
+import { waitUntil } from '../../platform/wait-until.js';
 import {
   MapReply,
   mapReply,

@@ -1,7 +1,7 @@
 // COMMAND and its subcommands: the rows of all commands, for clients and proxies.
 
 import { STABLE_DOCS_LEVEL } from '../../../base/feature-levels.js';
-import { globMatches } from '../../../base/glob.js';
+import { globMatches } from '../../../base/text/glob.js';
 import { arityMatches } from '../../commands/catalogue.js';
 import { SYNTAX } from '../../commands/errors.js';
 import { keysOf } from '../../commands/key-specifications.js';

@@ -1,6 +1,6 @@
 // CONFIG. The parameters are rows of settings/atlas-settings.ts and settings/redis-settings.ts.
 
-import { bytesText } from '../../../base/quantities.js';
+import { bytesText } from '../../../base/text/quantities.js';
 import { REDACTED } from '../../../config/kinds.js';
 import { holdsSecret, namesOf } from '../../../config/setting.js';
 import { NOT_FROM_SCRIPTS, SYNTAX } from '../../commands/errors.js';

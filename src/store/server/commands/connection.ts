@@ -1,6 +1,6 @@
 // Commands about the connection itself: authentication, protocol, database, PING.
 
-import { parseInt64 } from '../../../base/numbers.js';
+import { parseInt64 } from '../../../base/text/numbers.js';
 import { REDACTED } from '../../../config/kinds.js';
 import { database, databaseIndex } from '../../commands/arguments.js';
 import { SYNTAX, wrongArity } from '../../commands/errors.js';

@@ -3,11 +3,11 @@
 // nothing may interrupt, it stops the node.
 
 import { reasonOf } from '../../../base/errors.js';
-import { parseDouble } from '../../../base/numbers.js';
-import { blockThread } from '../../../platform/stop-thread.js';
-import { waitUntil } from '../../../platform/wait-until.js';
+import { parseDouble } from '../../../base/text/numbers.js';
 import type { CommandContext } from '../../commands/spec.js';
 import { WORK_PER_MS, work } from '../../keyspace/work.js';
+import { blockThread } from '../../platform/stop-thread.js';
+import { waitUntil } from '../../platform/wait-until.js';
 import {
   AttributedReply,
   BigNumberReply,

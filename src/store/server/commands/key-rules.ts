@@ -7,8 +7,8 @@ import {
   isPrefixKind,
   type KeyDeclaration,
   needsOperator,
-} from '../../../base/key-declarations.js';
-import { settledWithin } from '../../../platform/deadline.js';
+} from '../../../base/protocol/key-declarations.js';
+import { settledWithin } from '../../../platform/time/deadline.js';
 import { SYNTAX } from '../../commands/errors.js';
 import type { Args, Permissions } from '../../commands/spec.js';
 import { DECLARED_NAME_BYTES_MAX, declareCommand, forgetCommand } from '../../machine/key-rules.js';

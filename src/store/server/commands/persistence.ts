@@ -2,7 +2,7 @@
 // file that replaces the log before it. Clients are served meanwhile.
 
 import { reasonOf } from '../../../base/errors.js';
-import type { Timer } from '../../../platform/clock.js';
+import type { Timer } from '../../../platform/time/clock.js';
 import { NOT_IN_MULTI, SYNTAX } from '../../commands/errors.js';
 import { OK, type Reply, SimpleString } from '../../resp/reply.js';
 import type { Client } from '../client.js';

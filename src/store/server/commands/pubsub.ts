@@ -1,8 +1,8 @@
 // The subscription commands and PUBSUB. PUBLISH is a data command (commands/pubsub.ts).
 
 import { SCRIPT_SUBSCRIBERS_LEVEL } from '../../../base/feature-levels.js';
-import { globMatches } from '../../../base/glob.js';
-import { keySlot } from '../../../base/key-slot.js';
+import { keySlot } from '../../../base/protocol/key-slot.js';
+import { globMatches } from '../../../base/text/glob.js';
 import { shardChannels } from '../../commands/key-specifications.js';
 import type { CommandFacts, CommandFlag, SubscriberView } from '../../commands/spec.js';
 import { countLookups } from '../../keyspace/work.js';

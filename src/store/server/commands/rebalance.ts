@@ -1,7 +1,7 @@
 // GROUPS REBALANCE, PLAN and BALANCER: the commands of the rebalancer (sharding/rebalance/).
 
 import { REBALANCER_LEVEL } from '../../../base/feature-levels.js';
-import { SLOTS } from '../../../base/key-slot.js';
+import { SLOTS } from '../../../base/protocol/key-slot.js';
 import { SYNTAX } from '../../commands/errors.js';
 import type { Args } from '../../commands/spec.js';
 import { OK, type Reply } from '../../resp/reply.js';

@@ -1,9 +1,9 @@
 // Every member answers SENTINEL, so Sentinel clients need no separate Sentinels. The leader is the
 // only master, and any master name is accepted so that existing client configurations work.
 
-import { globMatches } from '../../../base/glob.js';
-import { sha1Hex } from '../../../base/sha1.js';
+import { globMatches } from '../../../base/text/glob.js';
 import { formatEndpoint } from '../../../config/endpoint.js';
+import { sha1Hex } from '../../base/sha1.js';
 import {
   ErrorReply,
   type MapReply,

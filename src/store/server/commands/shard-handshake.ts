@@ -6,14 +6,14 @@ import {
   SHARD_TLS_LEVEL,
   SHARDING_LEVEL,
 } from '../../../base/feature-levels.js';
-import { constantTimeEqual } from '../../../platform/checksum.js';
-import { EncryptedConnection } from '../../../platform/encrypted-connection.js';
-import { LinkCipher } from '../../../platform/link-cipher.js';
-import { SealingKey } from '../../../platform/sealed-box.js';
+import { constantTimeEqual } from '../../../platform/crypto/checksum.js';
 import { SYNTAX } from '../../commands/errors.js';
 import type { Args, CommandFlag } from '../../commands/spec.js';
 import { isHex256 } from '../../machine/sharding/shard-secrets.js';
 import { REMOVED } from '../../machine/sharding/slot-state.js';
+import { EncryptedConnection } from '../../platform/connections/encrypted-connection.js';
+import { LinkCipher } from '../../platform/connections/link-cipher.js';
+import { SealingKey } from '../../platform/sealed-box.js';
 import { OK, type Reply } from '../../resp/reply.js';
 import type { Client } from '../client.js';
 import { DEFERRED, type ServerCommand, type ServerResult } from '../command.js';

@@ -1,13 +1,6 @@
 // GROUPS: the sharding commands. Operators add and remove shards and migrate slots through any node
 // of the shard concerned. Shards use the remaining subcommands to talk to each other.
 
-import {
-  hasErrorCode,
-  isUnknownCommand,
-  isUnsupported,
-  needsForce,
-  REPLY_PHRASES,
-} from '../../../base/error-replies.js';
 import { reasonOf } from '../../../base/errors.js';
 import {
   FORWARDING_LEVEL,
@@ -15,7 +8,14 @@ import {
   SHARD_SYNC_LEVEL,
   SHARDING_LEVEL,
 } from '../../../base/feature-levels.js';
-import { formatSlots, parseSlots, SLOTS } from '../../../base/key-slot.js';
+import {
+  hasErrorCode,
+  isUnknownCommand,
+  isUnsupported,
+  needsForce,
+  REPLY_PHRASES,
+} from '../../../base/protocol/error-replies.js';
+import { formatSlots, parseSlots, SLOTS } from '../../../base/protocol/key-slot.js';
 import { type Endpoint, formatEndpoint, parseEndpoint } from '../../../config/endpoint.js';
 import { InvalidValue } from '../../../config/problem.js';
 import { NOT_IN_MULTI, SYNTAX } from '../../commands/errors.js';

@@ -4,7 +4,7 @@
 // This node's Redis replicas count too, but only once all connected members do. A client that waits
 // for the number of members can therefore rely on all of them.
 
-import type { Timer } from '../../../platform/clock.js';
+import type { Timer } from '../../../platform/time/clock.js';
 import { integer, milliseconds } from '../../commands/arguments.js';
 import { NOT_INTEGER, NOT_POSITIVE } from '../../commands/errors.js';
 import { ErrorReply, type Reply } from '../../resp/reply.js';

@@ -1,8 +1,8 @@
 // All client connections of this node and what they share. In each turn of the event loop input is
 // read, commands run, and then all replies go out, in one write for each connection.
 
-import type { Clock, Timer } from '../../../platform/clock.js';
-import type { Connection } from '../../../platform/net.js';
+import type { Connection } from '../../../platform/network/net.js';
+import type { Clock, Timer } from '../../../platform/time/clock.js';
 import type { Catalogue } from '../../commands/catalogue.js';
 import type { Group } from '../../replica/group.js';
 import { encodeReply } from '../../resp/encoder.js';

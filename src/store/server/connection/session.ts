@@ -7,8 +7,8 @@
 // reply is pending. Nothing throws on input, and callbacks after the close do nothing.
 
 import { assert } from '../../../base/assert.js';
-import type { Timer } from '../../../platform/clock.js';
-import type { Connection } from '../../../platform/net.js';
+import type { Connection } from '../../../platform/network/net.js';
+import type { Timer } from '../../../platform/time/clock.js';
 import type { User } from '../../machine/acl/users.js';
 import type { ReadObserver } from '../../machine/machine.js';
 import type { PendingRead } from '../../replica/group.js';

@@ -2,7 +2,7 @@
 // second of the last access. LFU policies store minutes in the upper 16 bits and a logarithmic
 // counter in the lower 8. Reads update stamps, so replicated state must never depend on them.
 
-import type { Rng } from '../../../base/rng.js';
+import type { Rng } from '../../base/rng.js';
 import type { AccessReading } from '../../keyspace/keyspace.js';
 
 const MINUTES_MASK = 0xffff;

@@ -3,8 +3,8 @@
 // commands that need memory are refused. The limits apply to Keyspace.bytes, which is equal on all
 // members, and not to the memory of the process.
 
-import type { MemoryLimits } from '../../../base/log-entry.js';
-import type { Rng } from '../../../base/rng.js';
+import type { MemoryLimits } from '../../base/log-entry.js';
+import type { Rng } from '../../base/rng.js';
 import { EVICT } from '../../commands/eviction.js';
 import { RESERVE_BYTES } from '../../commands/memory-budget.js';
 import type { Database } from '../../keyspace/database.js';

@@ -4,7 +4,7 @@
 // Every evictable key of every database is equally likely to be sampled. Other keys drop out of
 // the sampling when they are first drawn (keyspace/candidate-slots.ts).
 
-import type { Rng } from '../../../base/rng.js';
+import type { Rng } from '../../base/rng.js';
 import { CandidateSlots } from '../../keyspace/candidate-slots.js';
 import type { Database } from '../../keyspace/database.js';
 import type { KeyTable } from '../../keyspace/key-table.js';

@@ -1,8 +1,8 @@
 // Keeps garbage from filling the memory. Left alone, V8 lets its heap grow to four times the live
 // data, and frees dead buffers late.
 
-import type { Clock } from '../../../platform/clock.js';
 import type { ProcessInfo } from '../../../platform/process.js';
+import type { Clock } from '../../../platform/time/clock.js';
 
 const MB = 2 ** 20;
 /** Reading the memory use costs a system call, so it is rare while memory is plentiful. */

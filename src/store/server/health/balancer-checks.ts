@@ -2,8 +2,8 @@
 // whose port is closed, and with them the replies in flight. A stopping node therefore answers
 // REPLICA, which diverts new connections, and keeps its port open until it has sent all replies.
 
-import type { Clock } from '../../../platform/clock.js';
-import { waitUntil } from '../../../platform/wait-until.js';
+import type { Clock } from '../../../platform/time/clock.js';
+import { waitUntil } from '../../platform/wait-until.js';
 import { hostOf } from '../topology/client-port.js';
 
 /**

@@ -1,15 +1,15 @@
 // The readiness check behind RAFT.READY and /readyz, which the container health check and
 // helios-cluster use.
 
+import { FLOOR_LEVEL } from '../../../base/feature-levels.js';
 import {
   CONDITION,
   type ConditionSet,
   conditionNames,
   EFFECTS,
   UNREADY,
-} from '../../../base/conditions.js';
-import { FLOOR_LEVEL } from '../../../base/feature-levels.js';
-import type { Clock } from '../../../platform/clock.js';
+} from '../../../base/protocol/conditions.js';
+import type { Clock } from '../../../platform/time/clock.js';
 import type { Group, GroupRequests, GroupView } from '../../replica/group.js';
 import { ErrorReply } from '../../resp/reply.js';
 

@@ -7,8 +7,8 @@ import {
   hasAny,
   listedStanding,
   standingOf,
-} from '../../../base/conditions.js';
-import { formatSetAsideLog } from '../../../base/set-aside-log.js';
+} from '../../../base/protocol/conditions.js';
+import { formatSetAsideLog } from '../../../base/reports/set-aside-log.js';
 import { formatEndpoint } from '../../../config/endpoint.js';
 import type { Database } from '../../keyspace/database.js';
 import type { GroupStatus, Latencies, MembershipStatus } from '../../replica/group.js';

@@ -1,6 +1,6 @@
 // One hour of this node's metrics at 10-second resolution, for charts. It takes 9 KB.
 
-import type { Clock } from '../../../platform/clock.js';
+import type { Clock } from '../../../platform/time/clock.js';
 import type { GroupView } from '../../replica/group.js';
 import type { ServerStats } from '../monitoring/stats.js';
 

@@ -1,7 +1,7 @@
 // The sections of INFO about this process: server, clients, memory, cpu. Fields of Redis that have
 // no meaning in Helios are left out; the test lists them.
 
-import { configStatusFields } from '../../../base/config-status.js';
+import { configStatusFields } from '../../../base/reports/config-status.js';
 import { isWildcard } from '../../../config/endpoint.js';
 import { hasPlainPort } from '../../settings/client-ports.js';
 import { REDIS_VERSION } from '../monitoring/instruments.js';

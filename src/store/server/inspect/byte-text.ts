@@ -1,7 +1,7 @@
 // Converts keys and values, which are arbitrary bytes, to text that is safe to display, and back.
 
 import { isUtf8 } from 'node:buffer';
-import type { ValueText } from '../../../base/inspection.js';
+import type { ValueText } from '../../../base/reports/inspection.js';
 
 /** Longer names are truncated, and cannot be opened in the key browser. */
 export const NAME_BYTES_MAX = 1024;

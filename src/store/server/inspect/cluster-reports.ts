@@ -1,6 +1,7 @@
 // Merges the answers of all shards into cluster-wide reports. A report names the nodes and shards
 // that did not answer instead of failing.
 
+import { isInternalClient } from '../../../base/protocol/internal-names.js';
 import type {
   ClientsReport,
   CommandLoad,
@@ -10,8 +11,7 @@ import type {
   KeySearchPage,
   KeySummary,
   SlowlogReport,
-} from '../../../base/inspection.js';
-import { isInternalClient } from '../../../base/internal-names.js';
+} from '../../../base/reports/inspection.js';
 import { RefusedError } from '../sharding/link.js';
 import { topBy } from './heavy-hitters.js';
 import { LARGEST_KEYS_MAX, type MemoryQuery, type SearchQuery } from './key-scan.js';

@@ -1,6 +1,6 @@
 // Shows, deletes or expires one key of this shard for the key browser.
 
-import type { KeySummary, ValuePage } from '../../../base/inspection.js';
+import type { KeySummary, ValuePage } from '../../../base/reports/inspection.js';
 import type { Database } from '../../keyspace/database.js';
 import { typeName } from '../../keyspace/value.js';
 import { ProtectedKeys } from '../../machine/replay/protected-keys.js';

@@ -1,13 +1,13 @@
 // Scans this shard's keys in short time slices: for a search, or to add up memory by prefix. A scan
 // reads the live table, and does not count as an access for eviction.
 
-import { globMatches } from '../../../base/glob.js';
-import type { KeyMemoryReport, KeySummary, KeyType } from '../../../base/inspection.js';
-import { isInternalKey } from '../../../base/internal-names.js';
-import { Rng } from '../../../base/rng.js';
-import { Pacer } from '../../../platform/pacer.js';
+import { isInternalKey } from '../../../base/protocol/internal-names.js';
+import type { KeyMemoryReport, KeySummary, KeyType } from '../../../base/reports/inspection.js';
+import { globMatches } from '../../../base/text/glob.js';
+import { Rng } from '../../base/rng.js';
 import type { Database } from '../../keyspace/database.js';
 import { typeName } from '../../keyspace/value.js';
+import { Pacer } from '../../platform/pacer.js';
 import type { Server } from '../server.js';
 import { RefusedError } from '../sharding/link.js';
 import { formatName, NAME_BYTES_MAX, parseName, parsePatterns } from './byte-text.js';

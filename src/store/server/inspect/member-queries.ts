@@ -1,8 +1,8 @@
 // Asks every member of this shard about its activity, over the Raft links. Each member filters its
 // own answer with the user's ACL.
 
-import type { PartialReport } from '../../../base/inspection.js';
-import { pause } from '../../../platform/deadline.js';
+import type { PartialReport } from '../../../base/reports/inspection.js';
+import { pause } from '../../../platform/time/deadline.js';
 import type { Server } from '../server.js';
 import { nodeClients, nodeLabel, nodeSlowlog } from './node-activity.js';
 import { type NodeProfile, PROFILE_MS_MAX, Profiler } from './profiler.js';

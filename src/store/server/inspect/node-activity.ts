@@ -1,6 +1,6 @@
 // This node's slow log and clients, as a user may see them.
 
-import type { ClientsReport, SlowCommand } from '../../../base/inspection.js';
+import type { ClientsReport, SlowCommand } from '../../../base/reports/inspection.js';
 import { keysOf } from '../../commands/key-specifications.js';
 import type { Command } from '../../commands/spec.js';
 import { ARG_LENGTH_MAX, ARGS_MAX, type CommandLogEntry } from '../monitoring/command-log.js';

@@ -1,8 +1,8 @@
 // Attributes the run time of this node's commands to users, scripts and keys, for a few seconds on
 // request. While no profile runs, a command costs one check of `isActive`.
 
-import type { CommandLoad, CpuReport } from '../../../base/inspection.js';
-import { sha1Hex } from '../../../base/sha1.js';
+import type { CommandLoad, CpuReport } from '../../../base/reports/inspection.js';
+import { sha1Hex } from '../../base/sha1.js';
 import { keysOf } from '../../commands/key-specifications.js';
 import type { Command } from '../../commands/spec.js';
 import type { Client } from '../client.js';

@@ -1,7 +1,7 @@
 // Counts the keys of this shard that each key rule decides. The count is exact, because a sample
 // would report a rule for a few locks as matching nothing.
 
-import type { KeyRulesReport, RuleUsage } from '../../../base/inspection.js';
+import type { KeyRulesReport, RuleUsage } from '../../../base/reports/inspection.js';
 import type { KeyRule } from '../../machine/key-rules.js';
 import { ProtectedKeys } from '../../machine/replay/protected-keys.js';
 import { formatName } from './byte-text.js';

@@ -2,10 +2,10 @@
 // A cursor is a byte offset, a position, or a stream ID with an optional field number.
 
 import { assertNever } from '../../../base/assert.js';
-import type { ValuePage, ValueText } from '../../../base/inspection.js';
-import { latin1 } from '../../../base/latin1.js';
-import { formatDouble, toNumberIfSafe } from '../../../base/numbers.js';
-import { crc32 } from '../../../platform/checksum.js';
+import type { ValuePage, ValueText } from '../../../base/reports/inspection.js';
+import { latin1 } from '../../../base/text/latin1.js';
+import { formatDouble, toNumberIfSafe } from '../../../base/text/numbers.js';
+import { crc32 } from '../../../platform/crypto/checksum.js';
 import { lengthOf } from '../../commands/typed-lookup.js';
 import { cellLength, cellText, type RowCell } from '../../keyspace/cell.js';
 import type { StreamValue } from '../../keyspace/stream.js';

@@ -1,7 +1,7 @@
 // Decides which keys a user may see in reports. This is stricter than SCAN and SLOWLOG, which name
 // keys regardless of the user's key patterns.
 
-import type { KeyType } from '../../../base/inspection.js';
+import type { KeyType } from '../../../base/reports/inspection.js';
 import { typeName } from '../../keyspace/value.js';
 import type { User } from '../../machine/acl/users.js';
 import type { Server } from '../server.js';

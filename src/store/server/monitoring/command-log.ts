@@ -2,7 +2,7 @@
 // SLOWLOG shows the first log. The number of entries, the number of their arguments and the length
 // of each argument are bounded.
 
-import { RingBuffer } from '../../../base/ring-buffer.js';
+import { RingBuffer } from '../../../base/collections/ring-buffer.js';
 import type { Settings } from '../settings/settings.js';
 
 /** The settings of each log. */

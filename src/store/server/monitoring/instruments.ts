@@ -1,10 +1,10 @@
 // The server's identity and its measurements other than counters: recent rates, peak memory, the
 // command logs and latencies.
 
-import { CONFIG_IN_EFFECT, type ConfigStatus } from '../../../base/config-status.js';
-import type { ClientCertificate } from '../../../platform/client-certificates.js';
-import type { ProvenIdentity } from '../../../platform/discovery-proof.js';
+import { CONFIG_IN_EFFECT, type ConfigStatus } from '../../../base/reports/config-status.js';
+import type { ProvenIdentity } from '../../../platform/crypto/discovery-proof.js';
 import type { ProcessInfo } from '../../../platform/process.js';
+import type { ClientCertificate } from '../../platform/connections/client-certificates.js';
 import type { Settings } from '../settings/settings.js';
 import { AclLog } from './acl-log.js';
 import { CommandLog } from './command-log.js';

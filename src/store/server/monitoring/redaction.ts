@@ -1,7 +1,7 @@
 // Removes secrets from a command and its reply before anybody but the caller sees them: in SLOWLOG,
 // COMMANDLOG, MONITOR, the node's log and the audit log. Each command's row says what to hide.
 
-import type { KeyPredicate } from '../../../base/queue-rules.js';
+import type { KeyPredicate } from '../../../base/protocol/queue-rules.js';
 import { REDACTED } from '../../../config/kinds.js';
 import type { Command } from '../../commands/spec.js';
 import { ErrorReply, type Reply } from '../../resp/reply.js';

@@ -2,7 +2,7 @@
 // node stops, and to relax their timeouts during a failover.
 
 import { formatEndpoint } from '../../../config/endpoint.js';
-import { waitUntil } from '../../../platform/wait-until.js';
+import { waitUntil } from '../../platform/wait-until.js';
 import { PushReply, type Reply } from '../../resp/reply.js';
 import type { Client } from '../client.js';
 import type { Server } from '../server.js';

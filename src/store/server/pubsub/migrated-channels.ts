@@ -1,7 +1,7 @@
 // Ends the subscriptions to shard channels whose slot has left this shard. The `sunsubscribe`
 // message tells clients to subscribe again at the new owner.
 
-import { keySlot, SLOTS } from '../../../base/key-slot.js';
+import { keySlot, SLOTS } from '../../../base/protocol/key-slot.js';
 import type { OwnedRange } from '../../machine/sharding/slot-map.js';
 import type { Slots } from '../../machine/sharding/slots.js';
 import { LongWork } from '../long-work.js';

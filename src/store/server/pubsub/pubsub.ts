@@ -2,7 +2,7 @@
 // it applies them. All subscribers therefore see the same order, even across failovers. A member
 // that may have missed messages disconnects its subscribers.
 
-import { GlobIndex } from '../../../base/glob-index.js';
+import { GlobIndex } from '../../base/glob-index.js';
 import type { SubscriberView } from '../../commands/spec.js';
 import type { RemoteSubscribers } from '../../replica/group.js';
 import { PushReply, type Reply } from '../../resp/reply.js';

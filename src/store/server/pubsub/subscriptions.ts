@@ -1,7 +1,7 @@
 // Which clients of this node subscribe to which names of one kind: channels, patterns or shard
 // channels.
 
-import type { GlobIndex } from '../../../base/glob-index.js';
+import type { GlobIndex } from '../../base/glob-index.js';
 import type { Client } from '../client.js';
 
 /** Subscribers by name: a Map, or an index of patterns. */

@@ -1,8 +1,8 @@
 // min-replicas-to-write: refuses writes while too few members and Redis replicas are connected. It
 // is for data that needs more copies than a quorum.
 
-import { listedStanding } from '../../../base/conditions.js';
-import type { Timer } from '../../../platform/clock.js';
+import { listedStanding } from '../../../base/protocol/conditions.js';
+import type { Timer } from '../../../platform/time/clock.js';
 import { ErrorReply } from '../../resp/reply.js';
 import type { Server } from '../server.js';
 

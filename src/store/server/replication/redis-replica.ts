@@ -1,9 +1,9 @@
 // One Redis or Valkey replica of this node. It receives an RDB file and then the command stream,
 // which is buffered during the transfer.
 
-import { splitHostPort } from '../../../base/host-port.js';
-import type { Clock } from '../../../platform/clock.js';
-import { waitUntil } from '../../../platform/wait-until.js';
+import { splitHostPort } from '../../../base/addresses/host-port.js';
+import type { Clock } from '../../../platform/time/clock.js';
+import { waitUntil } from '../../platform/wait-until.js';
 import type { KeyFile } from '../../replica/group.js';
 import { ErrorReply, SimpleString } from '../../resp/reply.js';
 import type { Client } from '../client.js';

@@ -2,8 +2,8 @@
 // recorded only while there are replicas, and for repl-backlog-ttl afterwards.
 
 import { reasonOf } from '../../../base/errors.js';
-import { sha1Hex } from '../../../base/sha1.js';
-import type { Timer } from '../../../platform/clock.js';
+import type { Timer } from '../../../platform/time/clock.js';
+import { sha1Hex } from '../../base/sha1.js';
 import { functionsRdb } from '../../commands/keys/dump.js';
 import type { Client } from '../client.js';
 import { perServer } from '../per-server.js';

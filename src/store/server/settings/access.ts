@@ -1,8 +1,8 @@
 // Authentication, protected mode and the operator check. Users come from the replicated state.
 // Until the default user has had a password there, the node enforces its own `requirepass`.
 
-import { isLoopback, splitHostPort } from '../../../base/host-port.js';
-import { constantTimeEqual, sha256 } from '../../../platform/checksum.js';
+import { isLoopback, splitHostPort } from '../../../base/addresses/host-port.js';
+import { constantTimeEqual, sha256 } from '../../../platform/crypto/checksum.js';
 import type { User, Users } from '../../machine/acl/users.js';
 import { ErrorReply } from '../../resp/reply.js';
 import type { Settings } from './settings.js';

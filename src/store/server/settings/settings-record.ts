@@ -1,10 +1,10 @@
 // The file in which a member remembers the cluster settings of its configuration, so that it can
 // tell an edit from a CONFIG SET. It holds only the hash of the password, as the log does.
 
-import { parseJson } from '../../../base/json.js';
-import { isCount } from '../../../base/numbers.js';
+import { parseJson } from '../../../base/text/json.js';
+import { isCount } from '../../../base/text/numbers.js';
 import type { Logger } from '../../../observe/logger.js';
-import type { Disk } from '../../../platform/disk.js';
+import type { Disk } from '../../../platform/files/disk.js';
 
 export interface ConfiguredValues {
   /** The ID of the cluster. A record of another cluster does not count. */

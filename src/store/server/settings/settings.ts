@@ -1,7 +1,7 @@
 // The current values of all CONFIG parameters. A CONFIG SET changes them atomically.
 
 import { OperationalError } from '../../../base/errors.js';
-import { globMatches } from '../../../base/glob.js';
+import { globMatches } from '../../../base/text/glob.js';
 import { isLoopback, isWildcard } from '../../../config/endpoint.js';
 import { REDACTED } from '../../../config/kinds.js';
 import { ConfigError, InvalidValue } from '../../../config/problem.js';

@@ -1,7 +1,7 @@
 // Finds out how an incoming migration has ended when its decision does not arrive: the message was
 // lost, or the source or this shard was recovered and has a new id.
 
-import { formatSlots } from '../../../base/key-slot.js';
+import { formatSlots } from '../../../base/protocol/key-slot.js';
 import type { IncomingMigration } from '../../machine/sharding/slot-state.js';
 import { collectGossip, type Gossip, ownedRanges, type ShardsHost } from './host.js';
 

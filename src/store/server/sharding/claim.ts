@@ -1,9 +1,9 @@
 // GROUPS CLAIM: assigns unserved slots to this shard, after a restore or the permanent loss of
 // another shard. It first collects the slot maps of all reachable shards.
 
-import { formatSlots, SLOTS } from '../../../base/key-slot.js';
+import { formatSlots, SLOTS } from '../../../base/protocol/key-slot.js';
 import { type Endpoint, formatEndpoint } from '../../../config/endpoint.js';
-import { pause } from '../../../platform/deadline.js';
+import { pause } from '../../../platform/time/deadline.js';
 import { SlotMap } from '../../machine/sharding/slot-map.js';
 import { settleArrival } from './arrival-outcome.js';
 import type { Gossip, ShardsHost } from './host.js';

@@ -1,8 +1,8 @@
 // The shards and their health, as CLUSTER and the metrics report them. An unsharded cluster is one
 // shard that owns all slots.
 
-import { SLOTS } from '../../../base/key-slot.js';
-import { sha1Hex } from '../../../base/sha1.js';
+import { SLOTS } from '../../../base/protocol/key-slot.js';
+import { sha1Hex } from '../../base/sha1.js';
 import type { MemberLocation, SlotMap } from '../../machine/sharding/slot-map.js';
 import type { Server } from '../server.js';
 import { asSeenByClient, type ConnectedClient } from '../topology/client-port.js';

@@ -2,7 +2,7 @@
 // The owner of slot 0 sends each change at once. Any other shard steps in if a shard stays behind
 // it, because the owner may be unreachable or lost.
 
-import { sha256 } from '../../../platform/checksum.js';
+import { sha256 } from '../../../platform/crypto/checksum.js';
 import { SECTIONS, type Section } from '../../machine/sharding/common-state.js';
 import { COMMON_SLOT } from '../../machine/sharding/slot-state.js';
 import type { Gossip, ShardsHost } from './host.js';

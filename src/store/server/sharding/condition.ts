@@ -1,8 +1,8 @@
 // Watches this shard's read replicas and outgoing migrations. A read replica that misses a
 // migration, or the first GROUPS ADD, lacks more than recent writes when it is promoted.
 
-import { REPLY_PHRASES } from '../../../base/error-replies.js';
-import { pause } from '../../../platform/deadline.js';
+import { REPLY_PHRASES } from '../../../base/protocol/error-replies.js';
+import { pause } from '../../../platform/time/deadline.js';
 import type { MemberInfo } from '../../replica/group.js';
 import type { Server } from '../server.js';
 import type { ShardsHost } from './host.js';

@@ -2,9 +2,12 @@
 // machine/sharding/forwarded-change.ts applies it. The client gets its reply once the change has
 // propagated back to this node. Nodes of the owner take the same path without a link.
 
-import { classifyReply, hasErrorCode, type NotExecutedCode } from '../../../base/error-replies.js';
-import { pause, settledWithin, within } from '../../../platform/deadline.js';
-import { waitUntil } from '../../../platform/wait-until.js';
+import {
+  classifyReply,
+  hasErrorCode,
+  type NotExecutedCode,
+} from '../../../base/protocol/error-replies.js';
+import { pause, settledWithin, within } from '../../../platform/time/deadline.js';
 import { SYNTAX } from '../../commands/errors.js';
 import { NODE } from '../../machine/acl/users.js';
 import type { ChangeOutcome } from '../../machine/sharding/change-receipts.js';
@@ -18,6 +21,7 @@ import {
   replyOf,
 } from '../../machine/sharding/forwarded-change.js';
 import { COMMON_SLOT } from '../../machine/sharding/slot-state.js';
+import { waitUntil } from '../../platform/wait-until.js';
 import { ErrorReply, type Reply } from '../../resp/reply.js';
 import type { Client } from '../client.js';
 import { InternalWrite } from '../internal-write.js';

@@ -1,7 +1,7 @@
 // The connections on which other shards have authenticated. They run as the superuser, so they are
 // closed when their secret is retired.
 
-import type { Timer } from '../../../platform/clock.js';
+import type { Timer } from '../../../platform/time/clock.js';
 import type { Client } from '../client.js';
 import type { Server } from '../server.js';
 import type { Keyring } from './keyring.js';

@@ -1,6 +1,6 @@
 // Hands the shard secrets to a shard that is being added (GROUPS ADD, GROUPS JOIN).
 
-import { sha256 } from '../../../platform/checksum.js';
+import { sha256 } from '../../../platform/crypto/checksum.js';
 import { isHex256 } from '../../machine/sharding/shard-secrets.js';
 import { isShard } from '../../machine/sharding/slot-arguments.js';
 import type { ShardLocation } from '../../machine/sharding/slot-map.js';

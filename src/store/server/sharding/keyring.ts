@@ -2,11 +2,11 @@
 // publishes a public key through the log, and any member that can open a secret seals it for those
 // that cannot.
 
-import { sha256 } from '../../../platform/checksum.js';
-import type { Entropy } from '../../../platform/entropy.js';
-import { SealingKey } from '../../../platform/sealed-box.js';
-import { waitUntil } from '../../../platform/wait-until.js';
+import { sha256 } from '../../../platform/crypto/checksum.js';
+import type { Entropy } from '../../../platform/crypto/entropy.js';
 import type { SealedSecret, ShardSecrets } from '../../machine/sharding/shard-secrets.js';
+import { SealingKey } from '../../platform/sealed-box.js';
+import { waitUntil } from '../../platform/wait-until.js';
 import type { ShardsHost } from './host.js';
 import type { LinkSecrets } from './link.js';
 

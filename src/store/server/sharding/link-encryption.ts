@@ -8,12 +8,12 @@
 // No key grants access. AUTH or the proof of the current shard secret (link.ts) follows, and that
 // proof is bound to the TLS session.
 
-import { EncryptedConnection } from '../../../platform/encrypted-connection.js';
-import { LinkCipher } from '../../../platform/link-cipher.js';
-import type { Connection } from '../../../platform/net.js';
-import type { PskTls } from '../../../platform/psk-tls.js';
-import { SealingKey } from '../../../platform/sealed-box.js';
+import type { Connection } from '../../../platform/network/net.js';
 import type { User } from '../../machine/acl/users.js';
+import { EncryptedConnection } from '../../platform/connections/encrypted-connection.js';
+import { LinkCipher } from '../../platform/connections/link-cipher.js';
+import type { PskTls } from '../../platform/connections/psk-tls.js';
+import { SealingKey } from '../../platform/sealed-box.js';
 import { type Access, hashOf } from '../settings/access.js';
 import { FOREIGN_PEER, type LinkEncryption } from './link.js';
 

@@ -3,11 +3,11 @@
 // encryption (link-encryption.ts).
 
 import RedisParser from 'redis-parser';
-import { errorCodeOf } from '../../../base/error-replies.js';
 import { reasonOf } from '../../../base/errors.js';
-import { constantTimeEqual, hmac } from '../../../platform/checksum.js';
-import type { Clock, Timer } from '../../../platform/clock.js';
-import type { Connection, Net } from '../../../platform/net.js';
+import { errorCodeOf } from '../../../base/protocol/error-replies.js';
+import { constantTimeEqual, hmac } from '../../../platform/crypto/checksum.js';
+import type { Connection, Net } from '../../../platform/network/net.js';
+import type { Clock, Timer } from '../../../platform/time/clock.js';
 import { encodeCommand } from '../../resp/request.js';
 
 export type Connector = Pick<Net, 'connect'>;

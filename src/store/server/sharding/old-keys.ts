@@ -1,8 +1,8 @@
 // Deletes the keys that remain after an outgoing migration or an aborted incoming one. They are
 // invisible to commands, and their slots cannot migrate here until they are deleted.
 
-import { formatSlots, keySlot } from '../../../base/key-slot.js';
-import { pause } from '../../../platform/deadline.js';
+import { formatSlots, keySlot } from '../../../base/protocol/key-slot.js';
+import { pause } from '../../../platform/time/deadline.js';
 import type { ShardsHost } from './host.js';
 
 /** Keys scanned before yielding to the event loop, and keys deleted per log entry. */

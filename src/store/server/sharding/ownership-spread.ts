@@ -1,7 +1,7 @@
 // Waits until the other shards know who owns a slot. ioredis reacts to `sunsubscribe` by asking one
 // random node for the slot map, and never subscribes again if that node names the old owner.
 
-import { pause, settledWithin } from '../../../platform/deadline.js';
+import { pause, settledWithin } from '../../../platform/time/deadline.js';
 import type { ShardsHost } from './host.js';
 
 const WAIT_MS_MAX = 2000;

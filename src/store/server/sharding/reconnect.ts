@@ -2,11 +2,11 @@
 // of its members lost their keys. No command reveals a secret. Instead this shard logs in to the
 // others with the operator's credentials and gives them a new one.
 
-import { hasErrorCode } from '../../../base/error-replies.js';
+import { hasErrorCode } from '../../../base/protocol/error-replies.js';
 import { type Endpoint, formatEndpoint } from '../../../config/endpoint.js';
-import { waitUntil } from '../../../platform/wait-until.js';
 import type { ShardLocation } from '../../machine/sharding/slot-map.js';
 import { COMMON_SLOT } from '../../machine/sharding/slot-state.js';
+import { waitUntil } from '../../platform/wait-until.js';
 import type { Gossip } from './host.js';
 import { NoSharedSecretError, RefusedError, type ShardLink, sanitizeErrorMessage } from './link.js';
 import type { Shards } from './shards.js';

@@ -1,7 +1,7 @@
 // A recovered shard gives up its slots, because it may have missed a migration. RAFT.RECOVER then
 // claims them back, which succeeds if every other shard confirms that it does not own them.
 
-import { within } from '../../../platform/deadline.js';
+import { within } from '../../../platform/time/deadline.js';
 import type { Server } from '../server.js';
 import { type ClaimResult, claimSlots, lostSlotsMessage } from './claim.js';
 import { sanitizeErrorMessage } from './link.js';

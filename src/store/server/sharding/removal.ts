@@ -1,7 +1,7 @@
 // GROUPS REMOVE, on both sides. A removed shard redirects clients until it is added again. A shard
 // that was unreachable learns of its removal from the reply to its next gossip.
 
-import { formatSlots } from '../../../base/key-slot.js';
+import { formatSlots } from '../../../base/protocol/key-slot.js';
 import { latestSlotOwners } from './claim.js';
 import { collectGossip, type Gossip, requireFloor, type ShardsHost } from './host.js';
 import { RefusedError } from './link.js';

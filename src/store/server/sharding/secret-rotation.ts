@@ -2,7 +2,7 @@
 // the newest to all others, and retires the rest once each has confirmed. Any two shards therefore
 // share a secret at all times, and a rotation needs no coordinator.
 
-import { sha256 } from '../../../platform/checksum.js';
+import { sha256 } from '../../../platform/crypto/checksum.js';
 import { COMMON_SLOT } from '../../machine/sharding/slot-state.js';
 import type { Gossip, ShardsHost } from './host.js';
 import type { Keyring } from './keyring.js';

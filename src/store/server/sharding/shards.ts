@@ -2,20 +2,20 @@
 // slots, runs slot migrations (resharding), and deletes the keys that they leave behind. None of
 // this runs in an unsharded cluster.
 
-import { hasErrorCode } from '../../../base/error-replies.js';
 import { SHARD_TLS_LEVEL } from '../../../base/feature-levels.js';
-import { formatSlots } from '../../../base/key-slot.js';
+import { hasErrorCode } from '../../../base/protocol/error-replies.js';
+import { formatSlots } from '../../../base/protocol/key-slot.js';
 import { type Endpoint, formatEndpoint } from '../../../config/endpoint.js';
 import type { Logger } from '../../../observe/logger.js';
-import type { Timer } from '../../../platform/clock.js';
-import { pause } from '../../../platform/deadline.js';
-import type { Entropy } from '../../../platform/entropy.js';
-import type { PskTls } from '../../../platform/psk-tls.js';
-import type { SealingKey } from '../../../platform/sealed-box.js';
+import type { Entropy } from '../../../platform/crypto/entropy.js';
+import type { Timer } from '../../../platform/time/clock.js';
+import { pause } from '../../../platform/time/deadline.js';
 import { NODE } from '../../machine/acl/users.js';
 import type { MemberLocation, ShardLocation } from '../../machine/sharding/slot-map.js';
 import { type IncomingMigration, REMOVED } from '../../machine/sharding/slot-state.js';
 import { SLOTS_COMMAND, type Slots } from '../../machine/sharding/slots.js';
+import type { PskTls } from '../../platform/connections/psk-tls.js';
+import type { SealingKey } from '../../platform/sealed-box.js';
 import { ErrorReply, type Reply } from '../../resp/reply.js';
 import { InternalWrite } from '../internal-write.js';
 import type { Server } from '../server.js';

@@ -8,11 +8,11 @@
 // next migration begins. The source then deletes its keys (old-keys.ts).
 
 import { assert } from '../../../base/assert.js';
-import { type ErrorCode, hasErrorCode } from '../../../base/error-replies.js';
-import { formatSlots, keySlot } from '../../../base/key-slot.js';
-import { STRING_BYTES_MAX } from '../../../base/latin1.js';
-import { keyOfMarker } from '../../../base/marker-scripts.js';
-import { pause, within } from '../../../platform/deadline.js';
+import { type ErrorCode, hasErrorCode } from '../../../base/protocol/error-replies.js';
+import { formatSlots, keySlot } from '../../../base/protocol/key-slot.js';
+import { keyOfMarker } from '../../../base/protocol/marker-scripts.js';
+import { STRING_BYTES_MAX } from '../../../base/text/latin1.js';
+import { pause, within } from '../../../platform/time/deadline.js';
 import type { FeedDefinition } from '../../commands/feeds/definition.js';
 import { DataSize } from '../../keyspace/data-size.js';
 import type { Database } from '../../keyspace/database.js';

@@ -2,7 +2,7 @@
 // logged once, and GROUPS STATUS reports it until it succeeds or is no longer attempted.
 
 import type { Logger } from '../../../observe/logger.js';
-import type { Clock } from '../../../platform/clock.js';
+import type { Clock } from '../../../platform/time/clock.js';
 import { sanitizeErrorMessage } from './link.js';
 
 const RETRY_MS_MIN = 50;

@@ -1,7 +1,7 @@
 // Counts the other members that have applied an entry, for WAIT. A member can have an entry on its
 // disk well before it applies it, and a local read there would still return the old value.
 
-import type { Clock, Timer } from '../../../platform/clock.js';
+import type { Clock, Timer } from '../../../platform/time/clock.js';
 import type { Group } from '../../replica/group.js';
 
 /** How often unanswered members are asked again, and departed clients are noticed. */

@@ -1,6 +1,6 @@
 // The addresses that a client is told depend on the host and port at which it reached this node.
 
-import { splitHostPort } from '../../../base/host-port.js';
+import { splitHostPort } from '../../../base/addresses/host-port.js';
 import type { MemberLocation } from '../../machine/sharding/slot-map.js';
 import type { Settings } from '../settings/settings.js';
 

@@ -1,8 +1,8 @@
 // Queries the leader for the members' replication progress, for RAFT.LISTPEERS and WAITAOF.
 
-import { nextBackoffMs } from '../../../base/backoff.js';
-import type { Clock } from '../../../platform/clock.js';
-import { within } from '../../../platform/deadline.js';
+import { nextBackoffMs } from '../../../base/async/backoff.js';
+import type { Clock } from '../../../platform/time/clock.js';
+import { within } from '../../../platform/time/deadline.js';
 import type { Group, MemberInfo } from '../../replica/group.js';
 import { AppliedWatch } from './applied-watch.js';
 

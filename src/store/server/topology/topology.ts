@@ -1,10 +1,15 @@
 // The leader and the members' client addresses. ROLE, INFO replication, HELLO, SENTINEL and CLUSTER
 // all use this view, and so do redirections, so they never contradict each other.
 
-import { CANNOT_SERVE, CONDITION, hasAny, listedStanding } from '../../../base/conditions.js';
+import {
+  CANNOT_SERVE,
+  CONDITION,
+  hasAny,
+  listedStanding,
+} from '../../../base/protocol/conditions.js';
 import { type Endpoint, parseEndpoint } from '../../../config/endpoint.js';
 import { InvalidValue } from '../../../config/problem.js';
-import type { Clock } from '../../../platform/clock.js';
+import type { Clock } from '../../../platform/time/clock.js';
 import type { GroupRequests, GroupView, PeerInfo } from '../../replica/group.js';
 import { ErrorReply } from '../../resp/reply.js';
 import type { Settings } from '../settings/settings.js';

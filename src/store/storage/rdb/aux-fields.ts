@@ -1,7 +1,7 @@
 // Reads the start of an RDB file: magic, version and the AUX fields before the first key. They
 // contain the log position of a snapshot, which can be read without loading it.
 
-import type { FilesToRead } from '../../../platform/disk.js';
+import type { FilesToRead } from '../../../platform/files/disk.js';
 import { damagedSnapshot } from '../storage-errors.js';
 import {
   type AuxFields,

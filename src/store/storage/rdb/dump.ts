@@ -1,7 +1,7 @@
 // DUMP and FUNCTION DUMP payloads: RDB data, the RDB version (u16), and a CRC-64 of both.
 
-import { STRING_BYTES_MAX } from '../../../base/latin1.js';
-import { runToEnd } from '../../../base/steps.js';
+import { STRING_BYTES_MAX } from '../../../base/text/latin1.js';
+import { runToEnd } from '../../base/steps.js';
 import { DEFAULT_LIMITS, type PackingLimits } from '../../keyspace/packing-limits.js';
 import { StreamValue } from '../../keyspace/stream.js';
 import type { Value } from '../../keyspace/value.js';

@@ -1,7 +1,7 @@
 // Reads and writes hashes with field expiry, in the Redis format (which Helios uses) and the Valkey
 // format. Imports skip expired fields.
 
-import type { Steps } from '../../../base/steps.js';
+import type { Steps } from '../../base/steps.js';
 import { HashValue } from '../../keyspace/hash.js';
 import { NAME, VALUE } from '../../keyspace/row-block.js';
 import { countEdits } from '../../keyspace/work.js';

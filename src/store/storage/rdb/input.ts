@@ -3,9 +3,9 @@
 // and tries again. A read past the end of the source throws RdbError. A length greater than the
 // rest of the source is refused before anything is allocated.
 
-import { type ByteSpan, STRING_BYTES_MAX } from '../../../base/latin1.js';
-import { toNumberIfSafe } from '../../../base/numbers.js';
-import { crc32 } from '../../../platform/checksum.js';
+import { type ByteSpan, STRING_BYTES_MAX } from '../../../base/text/latin1.js';
+import { toNumberIfSafe } from '../../../base/text/numbers.js';
+import { crc32 } from '../../../platform/crypto/checksum.js';
 import { Crc64 } from './crc64.js';
 import { RdbError } from './format.js';
 import { expandLzf, PackedError } from './packed.js';

@@ -1,6 +1,6 @@
 // Writes and reads a JSON array of strings as one RDB string, without ever holding the whole text.
 
-import type { Steps } from '../../../base/steps.js';
+import type { Steps } from '../../base/steps.js';
 import type { RdbInput } from './input.js';
 import type { RdbOutput } from './output.js';
 

@@ -3,8 +3,8 @@
 // outside V8's heap, and for each 64 MB of new ones V8 marks the whole keyspace.
 
 import { assert } from '../../../base/assert.js';
-import { type ByteSpan, copyBytes } from '../../../base/latin1.js';
-import type { Steps } from '../../../base/steps.js';
+import { type ByteSpan, copyBytes } from '../../../base/text/latin1.js';
+import type { Steps } from '../../base/steps.js';
 import { newSpan } from '../../keyspace/cell.js';
 import type { PackedBytes } from '../../keyspace/packed-bytes.js';
 import type { RowBlock, RowColumn } from '../../keyspace/row-block.js';

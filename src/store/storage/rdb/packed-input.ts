@@ -1,6 +1,6 @@
 // Reads packed collections, which RDB stores as strings.
 
-import type { ByteSpan } from '../../../base/latin1.js';
+import type { ByteSpan } from '../../../base/text/latin1.js';
 import { checkListpack, Listpack } from '../../keyspace/listpack.js';
 import type { RdbInput } from './input.js';
 import { PackedError, type PackedReader } from './packed.js';

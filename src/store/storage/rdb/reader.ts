@@ -2,15 +2,15 @@
 // end. The keys are loaded into an empty keyspace, or only verified. Invalid data rejects with
 // RdbError (E_RDB with the offset); the keyspace is then incomplete and must be discarded.
 
-import type { ByteSpan } from '../../../base/latin1.js';
-import type { FilesToRead } from '../../../platform/disk.js';
-import type { Pacer } from '../../../platform/pacer.js';
+import type { ByteSpan } from '../../../base/text/latin1.js';
+import type { FilesToRead } from '../../../platform/files/disk.js';
 import { newSpan } from '../../keyspace/cell.js';
 import { Digest } from '../../keyspace/digest.js';
 import type { ByteKind, KeyTable } from '../../keyspace/key-table.js';
 import { DATABASE_COUNT, type Keyspace } from '../../keyspace/keyspace.js';
 import { DEFAULT_LIMITS } from '../../keyspace/packing-limits.js';
 import { isLarge, type Value } from '../../keyspace/value.js';
+import type { Pacer } from '../../platform/pacer.js';
 import { damagedSnapshot } from '../storage-errors.js';
 import { readMagic } from './aux-fields.js';
 import {

@@ -10,9 +10,9 @@
 // computed from the values, not from the written bytes, and follows the last key.
 
 import { assert } from '../../../base/assert.js';
-import type { ByteSpan } from '../../../base/latin1.js';
-import type { Steps } from '../../../base/steps.js';
-import { crc32 } from '../../../platform/checksum.js';
+import type { ByteSpan } from '../../../base/text/latin1.js';
+import { crc32 } from '../../../platform/crypto/checksum.js';
+import type { Steps } from '../../base/steps.js';
 import { newSpan } from '../../keyspace/cell.js';
 import type { ChangeObserver } from '../../keyspace/database.js';
 import { Digest } from '../../keyspace/digest.js';

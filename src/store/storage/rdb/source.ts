@@ -2,8 +2,8 @@
 // requires it. All chunks use the same memory: buffers are allocated outside V8's heap, and for
 // each 64 MB of new ones V8 marks the whole keyspace, which blocks the process for tens of ms.
 
-import type { FilesToRead, FileToRead } from '../../../platform/disk.js';
-import type { Pacer } from '../../../platform/pacer.js';
+import type { FilesToRead, FileToRead } from '../../../platform/files/disk.js';
+import type { Pacer } from '../../platform/pacer.js';
 import { RdbError } from './format.js';
 import { NEED_MORE, RdbInput } from './input.js';
 

@@ -1,7 +1,7 @@
 // Reads streams. Stream nodes that Helios wrote are copied. Imported nodes are validated and
 // re-encoded, because a malformed node would later crash every member.
 
-import { parseInt64, parseSafeInteger } from '../../../base/numbers.js';
+import { parseInt64, parseSafeInteger } from '../../../base/text/numbers.js';
 import type { Consumer, ConsumerGroup } from '../../keyspace/consumer-group.js';
 import { DEFAULT_IDEMPOTENCY, IDEMPOTENCY_MAX, Idempotency } from '../../keyspace/idempotency.js';
 import { Listpack } from '../../keyspace/listpack.js';

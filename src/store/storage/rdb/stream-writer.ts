@@ -1,7 +1,7 @@
 // Writes streams as Redis 7.0 does, with a hint for what that format lacks, or as Redis 8.6 does.
 // Nodes are copied.
 
-import { runToEnd, type Steps } from '../../../base/steps.js';
+import { runToEnd, type Steps } from '../../base/steps.js';
 import type { Consumer, ConsumerGroup } from '../../keyspace/consumer-group.js';
 import type { Idempotency } from '../../keyspace/idempotency.js';
 import type { StreamValue } from '../../keyspace/stream.js';

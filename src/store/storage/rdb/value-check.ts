@@ -1,6 +1,6 @@
 // Digests a large value without building it, so that verifying a snapshot needs little memory.
 
-import type { ByteSpan } from '../../../base/latin1.js';
+import type { ByteSpan } from '../../../base/text/latin1.js';
 import { newSpan } from '../../keyspace/cell.js';
 import type { Digest } from '../../keyspace/digest.js';
 import { checkListpack, Listpack } from '../../keyspace/listpack.js';

@@ -4,8 +4,8 @@
 // this program has packed are in memory. Invalid data throws RdbError; lengths are checked before
 // memory is allocated. A large collection is read in parts, so that it need not fit in a buffer.
 
-import type { ByteSpan } from '../../../base/latin1.js';
-import { parseDouble } from '../../../base/numbers.js';
+import type { ByteSpan } from '../../../base/text/latin1.js';
+import { parseDouble } from '../../../base/text/numbers.js';
 import { newSpan } from '../../keyspace/cell.js';
 import { FieldTable } from '../../keyspace/field-table.js';
 import { HashValue } from '../../keyspace/hash.js';

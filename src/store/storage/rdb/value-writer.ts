@@ -4,8 +4,8 @@
 // exactly. A large value is written in steps.
 
 import { assertNever } from '../../../base/assert.js';
-import type { ByteSpan } from '../../../base/latin1.js';
-import { runToEnd, type Steps } from '../../../base/steps.js';
+import type { ByteSpan } from '../../../base/text/latin1.js';
+import { runToEnd, type Steps } from '../../base/steps.js';
 import { cellLength } from '../../keyspace/cell.js';
 import { Intset } from '../../keyspace/intset.js';
 import { ListValue } from '../../keyspace/list.js';

@@ -4,7 +4,7 @@
 // ring never has frames of two runs.
 
 import { assert } from '../../../base/assert.js';
-import { appendTo, type Disk, type DiskFile, syncFile } from '../../../platform/disk.js';
+import { appendTo, type Disk, type DiskFile, syncFile } from '../../../platform/files/disk.js';
 import {
   encodeFrame,
   type FrameTarget,

@@ -4,7 +4,7 @@
 // valid sectors of an older frame, whereas damage gives an invalid sector.
 
 import { assert } from '../../../base/assert.js';
-import { crc32, crc32Within } from '../../../platform/checksum.js';
+import { crc32, crc32Within } from '../../../platform/crypto/checksum.js';
 
 export const RING_NAME = 'helios.ring';
 export const SECTOR_BYTES = 512;

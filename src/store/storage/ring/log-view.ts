@@ -5,8 +5,13 @@
 // Only the running member may read its own files directly.
 
 import { basename } from 'node:path';
-import { type Disk, type FilesToRead, type FileToRead, readBytes } from '../../../platform/disk.js';
-import { DiskError } from '../../../platform/disk-fault.js';
+import {
+  type Disk,
+  type FilesToRead,
+  type FileToRead,
+  readBytes,
+} from '../../../platform/files/disk.js';
+import { DiskError } from '../../../platform/files/disk-fault.js';
 import { incrName } from '../manifest.js';
 import { damagedRing } from '../storage-errors.js';
 import { ANCHOR_BYTES, anchorCrcOf, RING_NAME } from './frame.js';

@@ -1,7 +1,7 @@
 // Copies the ring's validated frames into their segment. If power fails meanwhile, the ring still
 // has them, so recovery can start again.
 
-import { type Disk, type DiskFile, syncFile } from '../../../platform/disk.js';
+import { type Disk, type DiskFile, syncFile } from '../../../platform/files/disk.js';
 import { incrName } from '../manifest.js';
 import { RING_NAME } from './frame.js';
 import type { RingContents } from './scan-ring.js';

@@ -5,10 +5,10 @@ import { mkdirSync, readdirSync, renameSync, rmSync, writeFileSync } from 'node:
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { readProfile } from '../../../../src/cli/admin/profile.js';
-import { summarizeData } from '../../../../src/cli/deploy/data-summary.js';
-import { findMismatch } from '../../../../src/cli/deploy/named-cluster.js';
-import { closePorts, openPort, probePort } from '../../../../src/cli/deploy/port-probe.js';
-import { describePath, newerDataIn } from '../../../../src/cli/deploy/restore-source.js';
+import { summarizeData } from '../../../../src/deploy/data-summary.js';
+import { findMismatch } from '../../../../src/deploy/named-cluster.js';
+import { closePorts, openPort, probePort } from '../../../../src/deploy/port-probe.js';
+import { describePath, newerDataIn } from '../../../../src/deploy/restore-source.js';
 import { RESTORE_MARKER_FILE } from '../../../../src/store/storage/restore-mark.js';
 import { startAlone } from '../../../harness/daemon.js';
 import { freePort } from '../../../harness/ports.js';

@@ -4,9 +4,9 @@ import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node
 import { dirname, join } from 'node:path';
 import { beforeEach, expect, it } from 'vitest';
 import { parse } from 'yaml';
-import { readNodeFolders } from '../../../../src/cli/deploy/node-folder.js';
-import { textIn } from '../../../../src/cli/deploy/protocol.js';
-import { DeploymentDirectory } from '../../../../src/cli/init/directory.js';
+import { DeploymentDirectory } from '../../../../src/deploy/init/directory.js';
+import { readNodeFolders } from '../../../../src/deploy/node-folder.js';
+import { textIn } from '../../../../src/deploy/protocol.js';
 import { temporaryDirectory } from '../../../harness/temporary-directory.js';
 import { cli } from '../run-cli.js';
 

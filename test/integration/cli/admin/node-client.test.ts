@@ -7,7 +7,7 @@ import { expect, it, onTestFinished, vi } from 'vitest';
 import { CliError, UnreachableError } from '../../../../src/cli/admin/errors.js';
 import { NodeClient } from '../../../../src/cli/admin/node-client.js';
 import { isTimeout } from '../../../../src/cli/admin/session.js';
-import { systemClock } from '../../../../src/platform/clock.js';
+import { systemClock } from '../../../../src/platform/time/clock.js';
 import { freePort } from '../../../harness/ports.js';
 
 async function failureAt(port: number, isTls: boolean, connectMs: number): Promise<unknown> {

@@ -10,7 +10,7 @@ import {
 } from '../../../../src/client/coordination/cluster.js';
 import { SharedState } from '../../../../src/client/coordination/shared-state.js';
 import type { ClusterEvent } from '../../../../src/client/coordination/view.js';
-import { systemClock } from '../../../../src/platform/clock.js';
+import { systemClock } from '../../../../src/platform/time/clock.js';
 import { SERVERS, type TestServer, type TestStore } from '../jobs/test-store.js';
 
 const PREFIX = 'test:';

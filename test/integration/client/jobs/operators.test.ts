@@ -7,7 +7,7 @@ import { HELD_UNTIL } from '../../../../src/client/jobs/lua.js';
 import { moveJobs } from '../../../../src/client/jobs/move.js';
 import { JobQueue, MOVE_TARGET } from '../../../../src/client/jobs/queue.js';
 import { ONLY_IN } from '../../../../src/client/jobs/queue-admin.js';
-import { systemClock } from '../../../../src/platform/clock.js';
+import { systemClock } from '../../../../src/platform/time/clock.js';
 import { SERVERS, type TestServer, type TestStore } from './test-store.js';
 
 const START = 1_800_000_000_000;

@@ -2,10 +2,10 @@
 // repeated; workers die between any two commands; the clock jumps in both directions.
 
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { Rng } from '../../../../src/base/rng.js';
 import type { Lease } from '../../../../src/client/jobs/job.js';
 import { JobQueue } from '../../../../src/client/jobs/queue.js';
 import { ONLY_IN } from '../../../../src/client/jobs/queue-admin.js';
+import { Rng } from '../../../../src/store/base/rng.js';
 import { SCALE, sampleOf } from '../../../harness/scale.js';
 import { Model } from './model.js';
 import { SERVERS, type TestServer } from './test-store.js';

@@ -7,8 +7,8 @@ import type { Job } from '../../../../src/client/jobs/job.js';
 import { JobQueue } from '../../../../src/client/jobs/queue.js';
 import { RedisJobStore } from '../../../../src/client/jobs/store.js';
 import { JobWorker, LEFT } from '../../../../src/client/jobs/worker.js';
-import { type Clock, systemClock } from '../../../../src/platform/clock.js';
-import { pause } from '../../../../src/platform/deadline.js';
+import { type Clock, systemClock } from '../../../../src/platform/time/clock.js';
+import { pause } from '../../../../src/platform/time/deadline.js';
 import { eventually } from '../../../harness/waiting.js';
 import { SERVERS, type TestServer } from './test-store.js';
 

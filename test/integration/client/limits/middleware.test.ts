@@ -21,7 +21,7 @@ import {
   RedisJobStore,
   rateLimit,
 } from '../../../../src/client/coordination/exports.js';
-import { libraryClock } from '../../../../src/platform/library-clock.js';
+import { libraryClock } from '../../../../src/client/platform/library-clock.js';
 import { MemoryJobStore, TestClock } from '../../../../src/testing/exports.js';
 import { freePorts } from '../../../harness/ports.js';
 import { temporaryDirectory } from '../../../harness/temporary-directory.js';

@@ -4,7 +4,7 @@ import { afterAll, beforeAll, expect, it } from 'vitest';
 import { InvalidValue } from '../../../../src/config/problem.js';
 import { dnsZone } from '../../../../src/mail/filter/dns-zone.js';
 import { Dnsbls } from '../../../../src/mail/filter/dnsbl.js';
-import { systemClock } from '../../../../src/platform/clock.js';
+import { systemClock } from '../../../../src/platform/time/clock.js';
 import { type LogLine, recordingLogger } from '../../../e2e/smtp/node.js';
 import { DnsServer } from '../../../harness/dns-server.js';
 import { mailConfigOf } from '../../../harness/settings.js';

@@ -2,7 +2,7 @@
 
 import { ReplyError } from 'ioredis';
 import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
-import { parseInfo } from '../../../../src/base/info-reply.js';
+import { parseInfo } from '../../../../src/base/protocol/info-reply.js';
 import { connectStore } from '../../../../src/client/connection/connect-store.js';
 import { encodeEvent } from '../../../../src/mail/history/events.js';
 import type {
@@ -19,7 +19,7 @@ import { WebhookSender } from '../../../../src/mail/history/webhook-sender.js';
 import { MailQueue } from '../../../../src/mail/queue/queue.js';
 import { QueueControl } from '../../../../src/mail/queue/queue-control.js';
 import { silentLogger as log } from '../../../../src/observe/logger.js';
-import { systemClock as clock } from '../../../../src/platform/clock.js';
+import { systemClock as clock } from '../../../../src/platform/time/clock.js';
 import { removeStore, startRedis, startStore, urlOf } from '../../../e2e/smtp/store.js';
 import type { Daemon } from '../../../harness/daemon.js';
 import { typicalEvents } from '../../../harness/mail-events.js';

@@ -9,7 +9,7 @@ import { BEFORE_ALL, historyKeys, readAfter } from '../../../../src/mail/history
 import { HistoryUpkeep } from '../../../../src/mail/history/upkeep.js';
 import type { WebhookFilter } from '../../../../src/mail/history/webhook-request.js';
 import { WebhookSender } from '../../../../src/mail/history/webhook-sender.js';
-import { systemClock } from '../../../../src/platform/clock.js';
+import { systemClock } from '../../../../src/platform/time/clock.js';
 import { type LogLine, recordingLogger } from '../../../e2e/smtp/node.js';
 import { removeStore, startRedis, startStore, urlOf } from '../../../e2e/smtp/store.js';
 import type { Daemon } from '../../../harness/daemon.js';

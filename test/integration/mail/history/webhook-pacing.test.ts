@@ -8,7 +8,7 @@ import { WebhookEndpoint } from '../../../../src/mail/history/webhook-endpoint.j
 import { RETRIES_MAX } from '../../../../src/mail/history/webhook-round.js';
 import { WebhookSender } from '../../../../src/mail/history/webhook-sender.js';
 import { silentLogger } from '../../../../src/observe/logger.js';
-import { systemClock } from '../../../../src/platform/clock.js';
+import { systemClock } from '../../../../src/platform/time/clock.js';
 import { removeStore, startStore, urlOf } from '../../../e2e/smtp/store.js';
 import type { Daemon } from '../../../harness/daemon.js';
 import { eventually } from '../../../harness/waiting.js';

@@ -9,7 +9,7 @@ import { OverrideCache } from '../../../../src/mail/limits/override-cache.js';
 import { OverrideStore } from '../../../../src/mail/limits/override-store.js';
 import { mailCounters } from '../../../../src/mail/limits/stored-counters.js';
 import { silentLogger } from '../../../../src/observe/logger.js';
-import { systemClock } from '../../../../src/platform/clock.js';
+import { systemClock } from '../../../../src/platform/time/clock.js';
 import { countedStore } from '../counted-store.js';
 
 const KEY = mailKeys('mail:').limitOverrides;

@@ -15,7 +15,7 @@ import { SETTINGS_NAME } from '../../../../src/mail/lists/settings-record.js';
 import { ListSummaries } from '../../../../src/mail/lists/summaries.js';
 import { SettingsFollower } from '../../../../src/mail/settings/settings-follower.js';
 import { silentLogger as log } from '../../../../src/observe/logger.js';
-import { systemClock as clock } from '../../../../src/platform/clock.js';
+import { systemClock as clock } from '../../../../src/platform/time/clock.js';
 import { countedStore } from '../counted-store.js';
 
 const namespace = 'mail:';

@@ -9,7 +9,7 @@ import { mailKeys } from '../../../../src/mail/keys.js';
 import { ReportKey } from '../../../../src/mail/lists/report-key.js';
 import { Sealer } from '../../../../src/mail/lists/sealing.js';
 import { SharedKey } from '../../../../src/mail/lists/shared-key.js';
-import { systemEntropy } from '../../../../src/platform/entropy.js';
+import { systemEntropy } from '../../../../src/platform/crypto/entropy.js';
 import { removeStore, startSingleStore, urlOf } from '../../../e2e/smtp/store.js';
 import { type Daemon, startAlone } from '../../../harness/daemon.js';
 import { temporaryDirectory } from '../../../harness/temporary-directory.js';

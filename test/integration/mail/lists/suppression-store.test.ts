@@ -1,7 +1,7 @@
 // What bulk changes of the suppression list cost the store.
 
 import { afterAll, beforeAll, expect, it, vi } from 'vitest';
-import { parseInfo } from '../../../../src/base/info-reply.js';
+import { parseInfo } from '../../../../src/base/protocol/info-reply.js';
 import { connectStore } from '../../../../src/client/connection/connect-store.js';
 import type { Suppression } from '../../../../src/mail/list-types.js';
 import { SuppressionStore } from '../../../../src/mail/lists/suppression-store.js';

@@ -5,7 +5,7 @@ import { connect, createServer, type Socket } from 'node:net';
 import { expect, it } from 'vitest';
 import { ClientConnection } from '../../../../src/mail/proxy/client-connection.js';
 import { replyOf } from '../../../../src/mail/proxy/reply.js';
-import { systemClock } from '../../../../src/platform/clock.js';
+import { systemClock } from '../../../../src/platform/time/clock.js';
 
 it('disconnects a client that reads no replies', async () => {
   const server = createServer().listen(0, '127.0.0.1');

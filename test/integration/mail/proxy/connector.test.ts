@@ -7,7 +7,7 @@ import { expect, it } from 'vitest';
 import { NodeConnector } from '../../../../src/mail/proxy/connector.js';
 import { NodePool } from '../../../../src/mail/proxy/node-pool.js';
 import { PROXY_TLS } from '../../../../src/mail/receive/adapter/proxy-link.js';
-import { type Clock, systemClock } from '../../../../src/platform/clock.js';
+import { type Clock, systemClock } from '../../../../src/platform/time/clock.js';
 import { proxyConfigOf } from '../../../harness/settings.js';
 
 it('gives a node of another region 10 s to accept a session, and others 2 s', async () => {

@@ -3,7 +3,7 @@
 import { rmSync } from 'node:fs';
 import { Redis } from 'ioredis';
 import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
-import { keySlot } from '../../../../src/base/key-slot.js';
+import { keySlot } from '../../../../src/base/protocol/key-slot.js';
 import { type JobStore, RedisJobStore } from '../../../../src/client/jobs/store.js';
 import { MailQueue, type MessageFacts, PART_BYTES } from '../../../../src/mail/queue/queue.js';
 import { connectCalls, urlOf } from '../../../e2e/smtp/store.js';

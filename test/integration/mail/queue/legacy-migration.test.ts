@@ -9,7 +9,7 @@ import { BodyStore } from '../../../../src/mail/queue/bodies.js';
 import { LegacyMigration } from '../../../../src/mail/queue/legacy-migration.js';
 import type { MailEntry } from '../../../../src/mail/queue/mail-entry.js';
 import { MAIL_STATES, QueueControl } from '../../../../src/mail/queue/queue-control.js';
-import { type Clock, systemClock } from '../../../../src/platform/clock.js';
+import { type Clock, systemClock } from '../../../../src/platform/time/clock.js';
 import { type LogLine, recordingLogger } from '../../../e2e/smtp/node.js';
 import { LEGACY_MAIL_IDS, writeLegacyMail } from '../../../harness/released-mail.js';
 import { eventually } from '../../../harness/waiting.js';

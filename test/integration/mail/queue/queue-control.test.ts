@@ -3,7 +3,7 @@
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { JobQueue } from '../../../../src/client/jobs/jobs.js';
 import { QueueControl } from '../../../../src/mail/queue/queue-control.js';
-import { systemClock } from '../../../../src/platform/clock.js';
+import { systemClock } from '../../../../src/platform/time/clock.js';
 import { SERVERS } from '../../client/jobs/test-store.js';
 
 it('omits a message that leaves during a listing, and still lists a damaged one', async () => {

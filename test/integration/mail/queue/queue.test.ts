@@ -17,7 +17,7 @@ import {
 } from '../../../../src/mail/queue/queue.js';
 import { QueueControl } from '../../../../src/mail/queue/queue-control.js';
 import { type Logger, silentLogger } from '../../../../src/observe/logger.js';
-import { systemClock } from '../../../../src/platform/clock.js';
+import { systemClock } from '../../../../src/platform/time/clock.js';
 import { type LogLine, recordingLogger } from '../../../e2e/smtp/node.js';
 import { removeStore, startStore, storeClient, urlOf } from '../../../e2e/smtp/store.js';
 import type { Daemon } from '../../../harness/daemon.js';

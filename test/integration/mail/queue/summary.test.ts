@@ -7,7 +7,7 @@ import { SUMMARY_SIDES } from '../../../../src/mail/queue/domain-ages.js';
 import { newQueueId } from '../../../../src/mail/queue/queue.js';
 import { QueueControl } from '../../../../src/mail/queue/queue-control.js';
 import { QueueScan } from '../../../../src/mail/queue/queue-scan.js';
-import { systemClock } from '../../../../src/platform/clock.js';
+import { systemClock } from '../../../../src/platform/time/clock.js';
 import { countedStore } from '../counted-store.js';
 
 const MINUTE_MS = 60_000;

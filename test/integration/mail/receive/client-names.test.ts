@@ -1,9 +1,9 @@
 // Reverse DNS lookup of client addresses.
 
 import { afterAll, beforeAll, expect, it } from 'vitest';
+import { systemDns } from '../../../../src/mail/platform/dns.js';
 import { ClientNames } from '../../../../src/mail/receive/client-names.js';
-import { systemClock } from '../../../../src/platform/clock.js';
-import { systemDns } from '../../../../src/platform/dns.js';
+import { systemClock } from '../../../../src/platform/time/clock.js';
 import { DnsServer } from '../../../harness/dns-server.js';
 
 const IPV6 = `9.${'0.'.repeat(23)}8.b.d.0.1.0.0.2.ip6.arpa`;

@@ -8,7 +8,7 @@ import {
   readRecipientFile,
 } from '../../../../src/mail/recipients/recipient-file.js';
 import { readRecipients } from '../../../../src/mail/recipients/recipient-table.js';
-import { type Clock, systemClock } from '../../../../src/platform/clock.js';
+import { type Clock, systemClock } from '../../../../src/platform/time/clock.js';
 import { type LogLine, recordingLogger } from '../../../e2e/smtp/node.js';
 import { temporaryDirectory } from '../../../harness/temporary-directory.js';
 

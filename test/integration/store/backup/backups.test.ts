@@ -13,8 +13,7 @@ import {
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { silentLogger } from '../../../../src/observe/logger.js';
-import type { Disk } from '../../../../src/platform/disk.js';
-import { systemPlatform } from '../../../../src/platform/platform.js';
+import type { Disk } from '../../../../src/platform/files/disk.js';
 import type { Variables } from '../../../../src/store/backup/bucket.js';
 import { listBackups, type StoredBackup } from '../../../../src/store/backup/catalogue.js';
 import type { RestorePoint } from '../../../../src/store/backup/moment.js';
@@ -23,6 +22,7 @@ import { findBackupCovering } from '../../../../src/store/backup/restorable.js';
 import type { BackupTarget } from '../../../../src/store/backup/target.js';
 import { archiveLog, writeBackup } from '../../../../src/store/backup/write-backup.js';
 import { Machine } from '../../../../src/store/machine/machine.js';
+import { systemPlatform } from '../../../../src/store/platform/platform.js';
 import { keyHistory } from '../../../../src/store/replica/boot/key-history.js';
 import { loadBackup } from '../../../../src/store/replica/boot/restore.js';
 import { loadStoredData } from '../../../../src/store/replica/boot/stored-data.js';

@@ -3,10 +3,10 @@
 import { rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
-import { parseBucketUrl } from '../../../../src/base/backup-location.js';
-import { type Clock, systemClock } from '../../../../src/platform/clock.js';
-import { systemDisk } from '../../../../src/platform/disk.js';
-import type { HttpCall } from '../../../../src/platform/http-client.js';
+import { parseBucketUrl } from '../../../../src/base/addresses/backup-location.js';
+import { systemDisk } from '../../../../src/platform/files/disk.js';
+import type { HttpCall } from '../../../../src/platform/http/http-client.js';
+import { type Clock, systemClock } from '../../../../src/platform/time/clock.js';
 import { openBucket } from '../../../../src/store/backup/bucket.js';
 import { type BackupTarget, readWhole, writeWhole } from '../../../../src/store/backup/target.js';
 import {
@@ -19,8 +19,8 @@ import { ObjectStore } from '../../../harness/object-store.js';
 import { temporaryDirectory } from '../../../harness/temporary-directory.js';
 
 // Keeps every request on loopback, and shortens the deadlines of an issuer that hangs.
-vi.mock('../../../../src/platform/http-client.js', async (original) => {
-  const real = await original<typeof import('../../../../src/platform/http-client.js')>();
+vi.mock('../../../../src/platform/http/http-client.js', async (original) => {
+  const real = await original<typeof import('../../../../src/platform/http/http-client.js')>();
   const httpRequest = async (url: URL, call: HttpCall) => {
     expect(url.hostname).toBe('127.0.0.1');
     const hangs = issuer.mode === 'hang' && url.origin !== store.env.AWS_ENDPOINT_URL;

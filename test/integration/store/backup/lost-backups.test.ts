@@ -4,10 +4,10 @@ import { readdirSync, renameSync, rmSync, statSync, truncateSync } from 'node:fs
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it, onTestFinished } from 'vitest';
 import { newBackupKey } from '../../../../src/cli/admin/backup-keys.js';
-import { systemPlatform } from '../../../../src/platform/platform.js';
 import { listBackups, type StoredBackup } from '../../../../src/store/backup/catalogue.js';
 import { Directory } from '../../../../src/store/backup/directory.js';
 import { SNAPSHOT, storedName } from '../../../../src/store/backup/names.js';
+import { systemPlatform } from '../../../../src/store/platform/platform.js';
 import { Cluster } from '../../../harness/cluster.js';
 import { startAlone } from '../../../harness/daemon.js';
 import { ask } from '../../../harness/resp-client.js';

@@ -4,8 +4,7 @@ import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it, onTestFinished, vi } from 'vitest';
 import { silentLogger } from '../../../../src/observe/logger.js';
-import type { Disk } from '../../../../src/platform/disk.js';
-import { systemPlatform } from '../../../../src/platform/platform.js';
+import type { Disk } from '../../../../src/platform/files/disk.js';
 import {
   extendsTo,
   listBackups,
@@ -16,6 +15,7 @@ import { backupName, parseCurrentMarkers } from '../../../../src/store/backup/na
 import { findBackupCovering } from '../../../../src/store/backup/restorable.js';
 import { writeWhole } from '../../../../src/store/backup/target.js';
 import { writeBackup } from '../../../../src/store/backup/write-backup.js';
+import { systemPlatform } from '../../../../src/store/platform/platform.js';
 import { loadBackup } from '../../../../src/store/replica/boot/restore.js';
 import { READ_TIMEOUT } from '../../../../src/store/replica/errors.js';
 import type { MemberInfo } from '../../../../src/store/replica/group.js';

@@ -1,7 +1,7 @@
 // A snapshot that a backup waits for does not pause between slices.
 
 import { expect, it, onTestFinished, vi } from 'vitest';
-import { Pacer } from '../../../../src/platform/pacer.js';
+import { Pacer } from '../../../../src/store/platform/pacer.js';
 import { NodeGroup } from '../replica/in-process-nodes.js';
 
 it.each([

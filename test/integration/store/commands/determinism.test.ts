@@ -4,7 +4,7 @@
 
 import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { Rng } from '../../../../src/base/rng.js';
+import { Rng } from '../../../../src/store/base/rng.js';
 import { keyspaceDigest } from '../../../../src/store/commands/digest.js';
 import { copyOf } from '../../../../src/store/commands/keys/keys.js';
 import { MemoryBudget } from '../../../../src/store/commands/memory-budget.js';

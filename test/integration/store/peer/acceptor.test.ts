@@ -1,13 +1,13 @@
 // The maximum frame length depends on how far the peer has authenticated.
 
 import { expect, it } from 'vitest';
-import { systemClock } from '../../../../src/platform/clock.js';
-import type { LinkProof } from '../../../../src/platform/member-net.js';
-import type { Connection } from '../../../../src/platform/net.js';
+import type { Connection } from '../../../../src/platform/network/net.js';
+import { systemClock } from '../../../../src/platform/time/clock.js';
 import { Acceptor } from '../../../../src/store/peer/acceptor.js';
 import { FrameKind, frameHead } from '../../../../src/store/peer/frame.js';
 import { encodeHello, type LinkKind } from '../../../../src/store/peer/handshake.js';
 import type { PeerNet } from '../../../../src/store/peer/peer-net.js';
+import type { LinkProof } from '../../../../src/store/platform/members/member-net.js';
 
 const IDENTITY = {
   nodeId: 'b',

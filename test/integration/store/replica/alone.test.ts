@@ -1,8 +1,8 @@
 // What a node without other members does differently.
 
 import { afterEach, expect, it } from 'vitest';
-import type { Clock } from '../../../../src/platform/clock.js';
-import { systemPlatform } from '../../../../src/platform/platform.js';
+import type { Clock } from '../../../../src/platform/time/clock.js';
+import { systemPlatform } from '../../../../src/store/platform/platform.js';
 import { ServerPort } from '../../../../src/store/replica/server-port.js';
 import { until } from '../../../harness/waiting.js';
 import { NodeGroup } from './in-process-nodes.js';

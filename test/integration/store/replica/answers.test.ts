@@ -1,8 +1,8 @@
 // A member answers a peer's read request on arrival, without waiting for its next turn.
 
 import { afterEach, expect, it } from 'vitest';
-import { type Clock, systemClock } from '../../../../src/platform/clock.js';
-import { systemPlatform } from '../../../../src/platform/platform.js';
+import { type Clock, systemClock } from '../../../../src/platform/time/clock.js';
+import { systemPlatform } from '../../../../src/store/platform/platform.js';
 import { eventually } from '../../../harness/waiting.js';
 import { NodeGroup } from './in-process-nodes.js';
 

@@ -1,7 +1,7 @@
 // In-process voters and read replicas whose network the test can partition.
 
-import type { Connection } from '../../../../src/platform/net.js';
-import { type Platform, systemPlatform } from '../../../../src/platform/platform.js';
+import type { Connection } from '../../../../src/platform/network/net.js';
+import { type Platform, systemPlatform } from '../../../../src/store/platform/platform.js';
 import { eventually } from '../../../harness/waiting.js';
 import { NodeGroup, type TestNode } from './in-process-nodes.js';
 

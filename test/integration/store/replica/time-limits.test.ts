@@ -1,7 +1,7 @@
 // Client timeouts exclude the time during which the event loop was stalled.
 
 import { afterEach, expect, it } from 'vitest';
-import { systemPlatform } from '../../../../src/platform/platform.js';
+import { systemPlatform } from '../../../../src/store/platform/platform.js';
 import { sleep, until } from '../../../harness/waiting.js';
 import { NodeGroup } from './in-process-nodes.js';
 

@@ -1,7 +1,7 @@
 // Keys expire in time on real nodes whose clocks are wrong or are set while they run.
 
 import { afterEach, expect, it } from 'vitest';
-import { systemPlatform } from '../../../../src/platform/platform.js';
+import { systemPlatform } from '../../../../src/store/platform/platform.js';
 import { until } from '../../../harness/waiting.js';
 import { NodeGroup, type TestNode } from './in-process-nodes.js';
 

@@ -1,9 +1,9 @@
 // The real server over a fake group, with or without a port.
 
-import { Rng } from '../../../../src/base/rng.js';
-import { systemClock } from '../../../../src/platform/clock.js';
-import { tcp } from '../../../../src/platform/net.js';
+import { tcp } from '../../../../src/platform/network/net.js';
 import { systemProcess } from '../../../../src/platform/process.js';
+import { systemClock } from '../../../../src/platform/time/clock.js';
+import { Rng } from '../../../../src/store/base/rng.js';
 import { Catalogue } from '../../../../src/store/commands/catalogue.js';
 import { dataRows } from '../../../../src/store/commands/registry.js';
 import type { LuaInterpreter } from '../../../../src/store/lua/lua-vm.js';

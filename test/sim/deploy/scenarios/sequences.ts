@@ -3,7 +3,7 @@
 
 import { cpSync, readdirSync, rmSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
-import { Rng } from '../../../../src/base/rng.js';
+import { Rng } from '../../../../src/store/base/rng.js';
 import { tries } from '../../../harness/scale.js';
 import { Operator, SINGLE, THREE } from '../operator.js';
 import { FROM, FROM_AT, Sequence } from '../sequence.js';

@@ -1,6 +1,6 @@
 // Derives an ordinary day from a seed: a mailing to a list, and password resets during its retries.
 
-import { Rng } from '../../../../src/base/rng.js';
+import { Rng } from '../../../../src/store/base/rng.js';
 import { Chance } from '../chance.js';
 import { SMARTHOST } from '../settings.js';
 import { WORDINGS } from '../wording.js';

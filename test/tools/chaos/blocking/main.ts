@@ -4,7 +4,7 @@
 
 import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
-import { parseInfo } from '../../../../src/base/info-reply.js';
+import { parseInfo } from '../../../../src/base/protocol/info-reply.js';
 import { sleep } from '../../../harness/waiting.js';
 import { ChaosCluster } from '../cluster/chaos-cluster.js';
 import type { ChaosNode } from '../cluster/chaos-node.js';

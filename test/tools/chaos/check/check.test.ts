@@ -2,7 +2,7 @@
 // the search gives the same result as trying every order.
 
 import { describe, expect, it } from 'vitest';
-import { Rng } from '../../../../src/base/rng.js';
+import { Rng } from '../../../../src/store/base/rng.js';
 import type { Command, Reply } from '../../../harness/resp-client.js';
 import { redisModel } from '../model/redis-model.js';
 import { checkAppends } from './append-list.js';

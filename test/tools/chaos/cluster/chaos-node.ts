@@ -1,7 +1,7 @@
 // One daemon at its address in the test network, with a connection from the test to it.
 
 import { join } from 'node:path';
-import { parseInfo } from '../../../../src/base/info-reply.js';
+import { parseInfo } from '../../../../src/base/protocol/info-reply.js';
 import { Daemon, type DaemonOptions, memberFlags } from '../../../harness/daemon.js';
 import { type Reply, RespClient } from '../../../harness/resp-client.js';
 import type { Network } from './network.js';

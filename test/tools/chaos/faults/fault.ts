@@ -1,6 +1,6 @@
 // The type of a fault: something done to the cluster, kept up for a while, and undone.
 
-import type { Rng } from '../../../../src/base/rng.js';
+import type { Rng } from '../../../../src/store/base/rng.js';
 import type { ChaosCluster } from '../cluster/chaos-cluster.js';
 import type { ChaosNode } from '../cluster/chaos-node.js';
 

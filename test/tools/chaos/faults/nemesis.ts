@@ -1,7 +1,7 @@
 // Schedules the faults. Two lanes draw faults one after another, so that faults overlap. Between
 // them are pauses in which writes succeed, so that there is data to lose.
 
-import { Rng } from '../../../../src/base/rng.js';
+import { Rng } from '../../../../src/store/base/rng.js';
 import type { ChaosCluster } from '../cluster/chaos-cluster.js';
 import type { Fault, FaultContext } from './fault.js';
 import { networkFaults } from './network-faults.js';

@@ -3,8 +3,8 @@
 // unsaved state. Throws unless it rebuilds exactly the watched keys.
 
 import assert from 'node:assert/strict';
-import { keySlot } from '../../../../src/base/key-slot.js';
-import { Rng } from '../../../../src/base/rng.js';
+import { keySlot } from '../../../../src/base/protocol/key-slot.js';
+import { Rng } from '../../../../src/store/base/rng.js';
 import { Cluster } from '../../../harness/cluster.js';
 import { entryFields, type FeedEntry, FeedReader } from '../../../harness/feed-reader.js';
 import { ask, type Reply, RespClient, ServerError } from '../../../harness/resp-client.js';

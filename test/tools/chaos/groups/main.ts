@@ -4,7 +4,7 @@
 // N (60), --seed S. Exits with 1 on failure.
 
 import { parseArgs } from 'node:util';
-import { Rng } from '../../../../src/base/rng.js';
+import { Rng } from '../../../../src/store/base/rng.js';
 import { Cluster } from '../../../harness/cluster.js';
 import { ask, RespClient } from '../../../harness/resp-client.js';
 import { eventually, sleep } from '../../../harness/waiting.js';

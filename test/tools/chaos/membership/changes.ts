@@ -1,7 +1,7 @@
 // Membership changes as an operator makes them, at any node. Each is requested until the list of
 // members shows it, since replies are lost when nodes are killed meanwhile.
 
-import type { Rng } from '../../../../src/base/rng.js';
+import type { Rng } from '../../../../src/store/base/rng.js';
 import { RespClient, ServerError } from '../../../harness/resp-client.js';
 import { sleep } from '../../../harness/waiting.js';
 import type { ChaosCluster } from '../cluster/chaos-cluster.js';

@@ -4,7 +4,7 @@
 
 import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
-import { Rng } from '../../../../src/base/rng.js';
+import { Rng } from '../../../../src/store/base/rng.js';
 import { sleep } from '../../../harness/waiting.js';
 import { checkInThread } from '../check-thread.js';
 import { ChaosCluster } from '../cluster/chaos-cluster.js';

@@ -4,8 +4,8 @@
 import assert from 'node:assert/strict';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { BATCH_SLOTS } from '../../../../src/base/rebalance-plan.js';
-import type { RebalanceStatus } from '../../../../src/base/rebalance-status.js';
+import { BATCH_SLOTS } from '../../../../src/base/reports/rebalance-plan.js';
+import type { RebalanceStatus } from '../../../../src/base/reports/rebalance-status.js';
 import { startSink } from '../../../e2e/smtp/next-hop.js';
 import { endProcess } from '../../../e2e/smtp/node.js';
 import { Cluster } from '../../../harness/cluster.js';

@@ -2,7 +2,7 @@
 // sent to them, and how they are read at the end. A group gets a limited number of operations
 // before a new one replaces it, so that each part of the history stays small enough for the search.
 
-import type { Rng } from '../../../../src/base/rng.js';
+import type { Rng } from '../../../../src/store/base/rng.js';
 import type { Command } from '../../../harness/resp-client.js';
 
 /** The next step of a worker, on the keys of one group. */

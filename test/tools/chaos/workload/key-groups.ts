@@ -1,6 +1,6 @@
 // The groups of keys that each family uses now, and all groups used in this epoch.
 
-import type { Rng } from '../../../../src/base/rng.js';
+import type { Rng } from '../../../../src/store/base/rng.js';
 import { type Family, families } from './families.js';
 
 interface Slot {

@@ -1,7 +1,7 @@
 // The workers. Each has one connection to one node, does one step after another, and reconnects
 // when the connection breaks. Half of them use ioredis, half raw sockets.
 
-import { Rng } from '../../../../src/base/rng.js';
+import { Rng } from '../../../../src/store/base/rng.js';
 import { RespClient } from '../../../harness/resp-client.js';
 import { sleep } from '../../../harness/waiting.js';
 import type { ChaosNode } from '../cluster/chaos-node.js';

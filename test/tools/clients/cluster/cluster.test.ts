@@ -8,7 +8,7 @@ import { spawn, spawnSync } from 'node:child_process';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { keySlot } from '../../../../src/base/key-slot.js';
+import { keySlot } from '../../../../src/base/protocol/key-slot.js';
 import { HAS_REDIS } from '../../../harness/redis-server.js';
 import { ask, RespClient } from '../../../harness/resp-client.js';
 import { keyIn } from '../../../harness/shards.js';

@@ -8,7 +8,7 @@ import { HistoryUpkeep } from '../../../../src/mail/history/upkeep.js';
 import { WebhookProgressStore } from '../../../../src/mail/history/webhook-progress.js';
 import { WebhookSender } from '../../../../src/mail/history/webhook-sender.js';
 import { silentLogger } from '../../../../src/observe/logger.js';
-import { systemClock } from '../../../../src/platform/clock.js';
+import { systemClock } from '../../../../src/platform/time/clock.js';
 import { typicalEvents } from '../../../harness/mail-events.js';
 import { eventually } from '../../../harness/waiting.js';
 import { WEBHOOK_KEY, WebhookReceiver } from '../../../harness/webhook-receiver.js';

@@ -3,7 +3,7 @@
 import { generateKeyPairSync } from 'node:crypto';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { countText } from '../../../../src/base/quantities.js';
+import { countText } from '../../../../src/base/text/quantities.js';
 import { OverrideStore } from '../../../../src/mail/limits/override-store.js';
 import { pendingKey } from '../../../../src/mail/lists/domain-record.js';
 import { loginWithoutPassword, withPassword } from '../../../../src/mail/lists/login-record.js';

@@ -1,14 +1,14 @@
 // Rows on a mail queue with many logins and destinations. Most mail is deferred, and 5% has failed.
 
 import { strict as assert } from 'node:assert';
-import { countText } from '../../../../src/base/quantities.js';
+import { countText } from '../../../../src/base/text/quantities.js';
 import type { Job } from '../../../../src/client/jobs/job.js';
 import { HistoryRecorder } from '../../../../src/mail/history/recorder.js';
 import { baseEvent } from '../../../../src/mail/queue/entry-events.js';
 import { MailQueue, newQueueId } from '../../../../src/mail/queue/queue.js';
 import { QueueControl } from '../../../../src/mail/queue/queue-control.js';
 import { silentLogger as log } from '../../../../src/observe/logger.js';
-import { systemClock as clock } from '../../../../src/platform/clock.js';
+import { systemClock as clock } from '../../../../src/platform/time/clock.js';
 import { largeMessage } from '../../../e2e/smtp/client.js';
 import { run } from '../../../harness/programs.js';
 import {

@@ -8,7 +8,7 @@ import {
   type RedisClient,
   RedisJobStore,
 } from '../../../../src/client/jobs/store.js';
-import { pause } from '../../../../src/platform/deadline.js';
+import { pause } from '../../../../src/platform/time/deadline.js';
 import { TestClock } from '../../../../src/testing/exports.js';
 
 let clock: TestClock;

@@ -7,7 +7,7 @@ import {
   JobWorker,
   type WorkerOptions,
 } from '../../../../src/client/jobs/jobs.js';
-import { pause } from '../../../../src/platform/deadline.js';
+import { pause } from '../../../../src/platform/time/deadline.js';
 import { MemoryJobStore } from '../../../../src/testing/memory-store.js';
 import { TestClock } from '../../../../src/testing/test-clock.js';
 

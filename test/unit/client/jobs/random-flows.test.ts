@@ -2,11 +2,11 @@
 // manual. A job may run only if the model says so, and every job must be in the model's state.
 
 import { expect, it } from 'vitest';
-import { Rng } from '../../../../src/base/rng.js';
 import type { Job, NewJob } from '../../../../src/client/jobs/job.js';
 import { JobQueue } from '../../../../src/client/jobs/queue.js';
 import { JobSchedule } from '../../../../src/client/jobs/schedule.js';
-import { isoTime } from '../../../../src/platform/iso-time.js';
+import { isoTime } from '../../../../src/platform/time/iso-time.js';
+import { Rng } from '../../../../src/store/base/rng.js';
 import { MemoryJobStore } from '../../../../src/testing/memory-store.js';
 import { TestClock } from '../../../../src/testing/test-clock.js';
 import { FlowModel } from './flow-model.js';

@@ -5,8 +5,8 @@ import type { JobQueue as AnyQueue } from '../../../../src/client/jobs/queue.js'
 import { JobQueue } from '../../../../src/client/jobs/queue.js';
 import { JobSchedule, type ScheduleOptions } from '../../../../src/client/jobs/schedule.js';
 import { JobWorker } from '../../../../src/client/jobs/worker.js';
-import { cronTimes } from '../../../../src/platform/calendar.js';
-import { isoTime } from '../../../../src/platform/iso-time.js';
+import { cronTimes } from '../../../../src/client/platform/calendar.js';
+import { isoTime } from '../../../../src/platform/time/iso-time.js';
 import { MemoryJobStore } from '../../../../src/testing/memory-store.js';
 import { TestClock } from '../../../../src/testing/test-clock.js';
 

@@ -2,7 +2,7 @@
 
 import { beforeEach, expect, it } from 'vitest';
 import { JobQueue, JobWorker } from '../../../../src/client/jobs/jobs.js';
-import { pause } from '../../../../src/platform/deadline.js';
+import { pause } from '../../../../src/platform/time/deadline.js';
 import { MemoryJobStore, TestClock } from '../../../../src/testing/exports.js';
 
 const MINUTE = 60_000;

@@ -10,8 +10,8 @@ import {
   verifyPassword,
 } from '../../../../src/mail/access/password-hash.js';
 import { disabledUserWarnings, userList } from '../../../../src/mail/access/user-setting.js';
-import { systemClock } from '../../../../src/platform/clock.js';
-import { systemHashing } from '../../../../src/platform/hashing.js';
+import { systemHashing } from '../../../../src/mail/platform/hashing.js';
+import { systemClock } from '../../../../src/platform/time/clock.js';
 import { mailConfigOf } from '../../../harness/settings.js';
 import { authUser } from '../../../harness/smtp-user.js';
 import { temporaryDirectory } from '../../../harness/temporary-directory.js';

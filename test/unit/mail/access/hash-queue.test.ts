@@ -5,8 +5,8 @@ import { setImmediate as nextTurn } from 'node:timers/promises';
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { type AuthUser, UserList } from '../../../../src/mail/access/auth.js';
 import { userList } from '../../../../src/mail/access/user-setting.js';
-import { systemClock } from '../../../../src/platform/clock.js';
-import { type Hashing, systemHashing } from '../../../../src/platform/hashing.js';
+import { type Hashing, systemHashing } from '../../../../src/mail/platform/hashing.js';
+import { systemClock } from '../../../../src/platform/time/clock.js';
 import { authUser } from '../../../harness/smtp-user.js';
 
 const GUESSERS = 150;

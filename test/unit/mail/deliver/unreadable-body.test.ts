@@ -7,7 +7,7 @@ import { Delivery, type DeliveryOptions } from '../../../../src/mail/deliver/del
 import type { Dispatcher } from '../../../../src/mail/deliver/dispatcher.js';
 import type { Scheduler } from '../../../../src/mail/deliver/scheduling/scheduler.js';
 import type { OutgoingMessage } from '../../../../src/mail/deliver/smtp/sending.js';
-import { systemClock } from '../../../../src/platform/clock.js';
+import { systemClock } from '../../../../src/platform/time/clock.js';
 
 const envelope = { from: '', to: ['unknown@example.org', 'ann@example.org'] };
 

@@ -2,7 +2,7 @@
 
 import { expect, it } from 'vitest';
 import { RecentRefusals } from '../../../../src/mail/limits/recent-refusals.js';
-import { systemClock } from '../../../../src/platform/clock.js';
+import { systemClock } from '../../../../src/platform/time/clock.js';
 
 it('refusals are counted by limit for ten minutes', () => {
   let minutes = 1;

@@ -2,7 +2,7 @@
 
 import { expect, it } from 'vitest';
 import { isSevenBit, NESTING_MAX, toSevenBit } from '../../../../src/mail/message/seven-bit.js';
-import { systemClock } from '../../../../src/platform/clock.js';
+import { systemClock } from '../../../../src/platform/time/clock.js';
 
 async function* chunks(text: string, size: number): AsyncGenerator<Buffer> {
   const bytes = Buffer.from(text, 'latin1');

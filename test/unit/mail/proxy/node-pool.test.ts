@@ -3,7 +3,7 @@
 import { beforeEach, expect, it } from 'vitest';
 import type { NodeLink } from '../../../../src/mail/proxy/node-link.js';
 import { type NodeFacts, NodePool } from '../../../../src/mail/proxy/node-pool.js';
-import { type Clock, systemClock } from '../../../../src/platform/clock.js';
+import { type Clock, systemClock } from '../../../../src/platform/time/clock.js';
 
 let now = 0;
 const clock: Clock = { ...systemClock, monotonic: () => now };

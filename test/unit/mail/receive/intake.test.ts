@@ -5,12 +5,12 @@ import { expect, it } from 'vitest';
 import { SenderRewriter } from '../../../../src/mail/address/sender-rewriting.js';
 import { Rspamd } from '../../../../src/mail/filter/rspamd.js';
 import { DkimKeys } from '../../../../src/mail/message/dkim.js';
+import { systemHashing } from '../../../../src/mail/platform/hashing.js';
 import type { MailQueue } from '../../../../src/mail/queue/queue.js';
 import { receiveMessage } from '../../../../src/mail/receive/intake.js';
 import { silentLogger } from '../../../../src/observe/logger.js';
-import { systemClock } from '../../../../src/platform/clock.js';
-import { systemEntropy } from '../../../../src/platform/entropy.js';
-import { systemHashing } from '../../../../src/platform/hashing.js';
+import { systemEntropy } from '../../../../src/platform/crypto/entropy.js';
+import { systemClock } from '../../../../src/platform/time/clock.js';
 import { mailConfigOf } from '../../../harness/settings.js';
 
 /** A queue that discards messages. */

@@ -3,7 +3,7 @@
 import { expect, it } from 'vitest';
 import type { ReceivedMessage } from '../../../../src/mail/message/envelope.js';
 import { ReportTokens, reportTokensIn } from '../../../../src/mail/message/report-token.js';
-import { systemEntropy } from '../../../../src/platform/entropy.js';
+import { systemEntropy } from '../../../../src/platform/crypto/entropy.js';
 
 const DAY_MS = 86_400_000;
 const QUEUE_ID = 'q'.repeat(22);

@@ -1,8 +1,8 @@
 // Which backup locations are directories, which are buckets, and which are refused.
 
 import { expect, it } from 'vitest';
-import { parseBucketUrl } from '../../../../src/base/backup-location.js';
-import { systemDisk } from '../../../../src/platform/disk.js';
+import { parseBucketUrl } from '../../../../src/base/addresses/backup-location.js';
+import { systemDisk } from '../../../../src/platform/files/disk.js';
 import { openSource, openTarget } from '../../../../src/store/backup/open-target.js';
 
 it.each([

@@ -4,9 +4,8 @@
 import { randomBytes } from 'node:crypto';
 import { readdirSync, readFileSync, rmSync, truncateSync, writeFileSync } from 'node:fs';
 import { afterEach, beforeEach, expect, it, vi } from 'vitest';
-import { ageRecipientOf, generateAgeIdentity } from '../../../../src/platform/age-thread.js';
-import { type Disk, systemDisk } from '../../../../src/platform/disk.js';
-import { DiskError } from '../../../../src/platform/disk-fault.js';
+import { type Disk, systemDisk } from '../../../../src/platform/files/disk.js';
+import { DiskError } from '../../../../src/platform/files/disk-fault.js';
 import { isAbandoned } from '../../../../src/store/backup/abandoned.js';
 import { hasBackups, inspectBackup, listBackups } from '../../../../src/store/backup/catalogue.js';
 import type { CopyMetadata, DataCopy } from '../../../../src/store/backup/copy.js';
@@ -22,6 +21,10 @@ import {
   type WriteOptions,
   writeBackup,
 } from '../../../../src/store/backup/write-backup.js';
+import {
+  ageRecipientOf,
+  generateAgeIdentity,
+} from '../../../../src/store/platform/age/age-thread.js';
 import { temporaryDirectory } from '../../../harness/temporary-directory.js';
 
 const SNAPSHOT = randomBytes(2 ** 20 + 1);

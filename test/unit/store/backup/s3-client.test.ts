@@ -2,15 +2,15 @@
 // request is sent. test/integration/store/backup/bucket.test.ts has real connections.
 
 import { expect, it, vi } from 'vitest';
-import { parseBucketUrl } from '../../../../src/base/backup-location.js';
-import { type Clock, systemClock } from '../../../../src/platform/clock.js';
-import { systemDisk } from '../../../../src/platform/disk.js';
-import { type HttpReply, httpRequest } from '../../../../src/platform/http-client.js';
+import { parseBucketUrl } from '../../../../src/base/addresses/backup-location.js';
+import { systemDisk } from '../../../../src/platform/files/disk.js';
+import { type HttpReply, httpRequest } from '../../../../src/platform/http/http-client.js';
+import { type Clock, systemClock } from '../../../../src/platform/time/clock.js';
 import { openBucket } from '../../../../src/store/backup/bucket.js';
 import { etagOf, sizeOf, uploadIdOf } from '../../../../src/store/backup/s3-replies.js';
 import { singleChunk } from '../../../../src/store/backup/target.js';
 
-vi.mock('../../../../src/platform/http-client.js', () => ({ httpRequest: vi.fn() }));
+vi.mock('../../../../src/platform/http/http-client.js', () => ({ httpRequest: vi.fn() }));
 
 const request = vi.mocked(httpRequest);
 const KEY = { AWS_ACCESS_KEY_ID: 'key', AWS_SECRET_ACCESS_KEY: 'secret' };

@@ -1,7 +1,7 @@
 // The SIMD loops and the plain loops agree with a bit-by-bit model, across vector and window ends.
 
 import { describe, expect, test } from 'vitest';
-import { Rng } from '../../../../src/base/rng.js';
+import { Rng } from '../../../../src/store/base/rng.js';
 import { findBit } from '../../../../src/store/commands/bitmaps/bits.js';
 import {
   combineInto,

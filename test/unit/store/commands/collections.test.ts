@@ -1,7 +1,7 @@
 // Hashes, lists, sets and sorted sets: what comparisons with Redis cannot show, such as limits.
 
 import { beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
-import { Rng } from '../../../../src/base/rng.js';
+import { Rng } from '../../../../src/store/base/rng.js';
 import { hashCommands } from '../../../../src/store/commands/hashes/hashes.js';
 import { listCommands } from '../../../../src/store/commands/lists/lists.js';
 import { MemoryBudget } from '../../../../src/store/commands/memory-budget.js';

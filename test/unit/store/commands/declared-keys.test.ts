@@ -3,8 +3,8 @@
 
 import { describe, expect, it } from 'vitest';
 import { EXACT_DESTINATIONS_LEVEL } from '../../../../src/base/feature-levels.js';
-import { keySlot } from '../../../../src/base/key-slot.js';
-import { Rng } from '../../../../src/base/rng.js';
+import { keySlot } from '../../../../src/base/protocol/key-slot.js';
+import { Rng } from '../../../../src/store/base/rng.js';
 import { keysOf } from '../../../../src/store/commands/key-specifications.js';
 import { type Args, type Command, FEATURE_LEVEL } from '../../../../src/store/commands/spec.js';
 import { SlotMap } from '../../../../src/store/machine/sharding/slot-map.js';

@@ -4,7 +4,7 @@
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
-import { runToEnd } from '../../../../src/base/steps.js';
+import { runToEnd } from '../../../../src/store/base/steps.js';
 import { withoutTrimLimit } from '../../../../src/store/commands/streams/trimming.js';
 import { Idempotency } from '../../../../src/store/keyspace/idempotency.js';
 import { DEFAULT_LIMITS } from '../../../../src/store/keyspace/packing-limits.js';

@@ -1,7 +1,7 @@
 // How XREADGROUP CLAIM finds idle entries among many pending ones.
 
 import { expect, it, onTestFinished, vi } from 'vitest';
-import { Rng } from '../../../../src/base/rng.js';
+import { Rng } from '../../../../src/store/base/rng.js';
 import {
   earliestDelivery,
   idleEntries,

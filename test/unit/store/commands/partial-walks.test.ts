@@ -2,7 +2,7 @@
 
 import { afterEach, describe, expect, it, vi } from 'vitest';
 import { PARTIAL_WALKS_LEVEL } from '../../../../src/base/feature-levels.js';
-import { Rng } from '../../../../src/base/rng.js';
+import { Rng } from '../../../../src/store/base/rng.js';
 import { FieldTable } from '../../../../src/store/keyspace/field-table.js';
 import { RowBlock } from '../../../../src/store/keyspace/row-block.js';
 import { LoneMachine } from '../../../harness/lone-machine.js';

@@ -4,7 +4,7 @@
 // determinism.test.ts is similar for commands of all types.
 
 import { afterAll, describe, expect, it } from 'vitest';
-import { Rng } from '../../../../src/base/rng.js';
+import { Rng } from '../../../../src/store/base/rng.js';
 import { FEATURE_LEVEL } from '../../../../src/store/commands/spec.js';
 import { randomCollectionCommand } from '../../../harness/collection-commands.js';
 import { LoneMachine } from '../../../harness/lone-machine.js';

@@ -2,7 +2,7 @@
 
 import { expect, test, vi } from 'vitest';
 import { SPARE_MEMORY_LEVEL, WORKING_MEMORY_LEVEL } from '../../../../src/base/feature-levels.js';
-import { Rng } from '../../../../src/base/rng.js';
+import { Rng } from '../../../../src/store/base/rng.js';
 import type { FieldTable } from '../../../../src/store/keyspace/field-table.js';
 import { HashValue } from '../../../../src/store/keyspace/hash.js';
 import { RowBlock } from '../../../../src/store/keyspace/row-block.js';

@@ -2,7 +2,7 @@
 
 import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { Rng } from '../../../../src/base/rng.js';
+import { Rng } from '../../../../src/store/base/rng.js';
 import { copyOf } from '../../../../src/store/commands/keys/keys.js';
 import type { Database } from '../../../../src/store/keyspace/database.js';
 import { Keyspace } from '../../../../src/store/keyspace/keyspace.js';

@@ -2,7 +2,7 @@
 // difference that commands can see.
 
 import { describe, expect, it } from 'vitest';
-import { Rng } from '../../../../src/base/rng.js';
+import { Rng } from '../../../../src/store/base/rng.js';
 import { Digest, isDigest } from '../../../../src/store/keyspace/digest.js';
 import { HashValue } from '../../../../src/store/keyspace/hash.js';
 import { ListValue } from '../../../../src/store/keyspace/list.js';

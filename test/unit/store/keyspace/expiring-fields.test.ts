@@ -2,7 +2,7 @@
 
 import { writeFileSync } from 'node:fs';
 import { expect, it } from 'vitest';
-import { systemDisk } from '../../../../src/platform/disk.js';
+import { systemDisk } from '../../../../src/platform/files/disk.js';
 import { HashValue } from '../../../../src/store/keyspace/hash.js';
 import { Keyspace } from '../../../../src/store/keyspace/keyspace.js';
 import { loadRdb } from '../../../../src/store/storage/rdb/reader.js';

@@ -1,7 +1,7 @@
 // Compares HashValue with a Map: both encodings, order, memory usage and restoring.
 
 import { describe, expect, it } from 'vitest';
-import { Rng } from '../../../../src/base/rng.js';
+import { Rng } from '../../../../src/store/base/rng.js';
 import { HashValue } from '../../../../src/store/keyspace/hash.js';
 import { packingLimits } from '../../../../src/store/keyspace/packing-limits.js';
 import { expectIdentical } from '../../../harness/same.js';

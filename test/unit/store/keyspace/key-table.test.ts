@@ -3,7 +3,7 @@
 
 import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { Rng } from '../../../../src/base/rng.js';
+import { Rng } from '../../../../src/store/base/rng.js';
 import { HashValue } from '../../../../src/store/keyspace/hash.js';
 import { KeyTable } from '../../../../src/store/keyspace/key-table.js';
 import { ListValue } from '../../../../src/store/keyspace/list.js';

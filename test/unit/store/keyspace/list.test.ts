@@ -2,7 +2,7 @@
 // usage and restoring.
 
 import { describe, expect, it } from 'vitest';
-import { Rng } from '../../../../src/base/rng.js';
+import { Rng } from '../../../../src/store/base/rng.js';
 import { ListValue } from '../../../../src/store/keyspace/list.js';
 import { work } from '../../../../src/store/keyspace/work.js';
 import { expectIdentical } from '../../../harness/same.js';

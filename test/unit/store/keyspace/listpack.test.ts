@@ -1,8 +1,8 @@
 // Compares listpacks and intsets with arrays, both standalone and embedded in a larger buffer.
 
 import { describe, expect, it } from 'vitest';
-import type { ByteSpan } from '../../../../src/base/latin1.js';
-import { Rng } from '../../../../src/base/rng.js';
+import type { ByteSpan } from '../../../../src/base/text/latin1.js';
+import { Rng } from '../../../../src/store/base/rng.js';
 import { checkIntset, Intset } from '../../../../src/store/keyspace/intset.js';
 import {
   checkListpack,

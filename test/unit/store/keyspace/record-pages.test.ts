@@ -1,7 +1,7 @@
 // Record memory stays proportional to the live data under any pattern of writes and frees.
 
 import { describe, expect, it } from 'vitest';
-import { Rng } from '../../../../src/base/rng.js';
+import { Rng } from '../../../../src/store/base/rng.js';
 import {
   RecordPages,
   recordUnits,

@@ -1,7 +1,7 @@
 // Compares the search in a RowBlock with that in an array.
 
 import { expect, it } from 'vitest';
-import { Rng } from '../../../../src/base/rng.js';
+import { Rng } from '../../../../src/store/base/rng.js';
 import { ROW_LAYOUT, RowBlock } from '../../../../src/store/keyspace/row-block.js';
 
 /** Several lengths share their low byte, and the longest names are kept outside the block. */

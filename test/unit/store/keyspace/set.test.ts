@@ -1,7 +1,7 @@
 // Compares SetValue with a Set: three encodings, random access, memory usage and restoring.
 
 import { describe, expect, it } from 'vitest';
-import { Rng } from '../../../../src/base/rng.js';
+import { Rng } from '../../../../src/store/base/rng.js';
 import { SetValue } from '../../../../src/store/keyspace/set.js';
 import { expectIdentical } from '../../../harness/same.js';
 

@@ -1,7 +1,7 @@
 // The index keeps every entry while its segments grow, split, shrink, merge and are shared.
 
 import { expect, it } from 'vitest';
-import { Rng } from '../../../../src/base/rng.js';
+import { Rng } from '../../../../src/store/base/rng.js';
 import { SlotIndex } from '../../../../src/store/keyspace/slot-index.js';
 
 /** Hashes by slot. */

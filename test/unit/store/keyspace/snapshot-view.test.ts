@@ -2,7 +2,7 @@
 // not change its file.
 
 import { expect, it } from 'vitest';
-import { Rng } from '../../../../src/base/rng.js';
+import { Rng } from '../../../../src/store/base/rng.js';
 import { SnapshotWriter } from '../../../../src/store/storage/rdb/snapshot-writer.js';
 import { randomCollectionCommand } from '../../../harness/collection-commands.js';
 import { liveMemory } from '../../../harness/live-memory.js';

@@ -2,7 +2,7 @@
 // restoring.
 
 import { describe, expect, it } from 'vitest';
-import { Rng } from '../../../../src/base/rng.js';
+import { Rng } from '../../../../src/store/base/rng.js';
 import { SortedSetValue } from '../../../../src/store/keyspace/sorted-set.js';
 import { expectIdentical } from '../../../harness/same.js';
 

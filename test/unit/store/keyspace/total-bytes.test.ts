@@ -1,7 +1,7 @@
 // Keyspace.bytes is a running total. It decides which writes are refused, so it must never drift.
 
 import { expect, it } from 'vitest';
-import { Rng } from '../../../../src/base/rng.js';
+import { Rng } from '../../../../src/store/base/rng.js';
 import { Keyspace } from '../../../../src/store/keyspace/keyspace.js';
 
 it('Keyspace.bytes equals the sum of the database sizes after writes, flushes, swaps and snapshot loads', () => {

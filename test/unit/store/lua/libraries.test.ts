@@ -3,7 +3,7 @@
 
 import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { sha1Hex } from '../../../../src/base/sha1.js';
+import { sha1Hex } from '../../../../src/store/base/sha1.js';
 import { FEATURE_LEVEL } from '../../../../src/store/commands/spec.js';
 import { RandomSequence } from '../../../../src/store/lua/math-random.js';
 import { formatGeneral } from '../../../../src/store/lua/number-format.js';

@@ -3,7 +3,7 @@
 
 import { describe, expect, it } from 'vitest';
 import { COMPACT_IMAGE_LEVEL, STRICT_LUA_LEVEL } from '../../../../src/base/feature-levels.js';
-import { sha1Hex } from '../../../../src/base/sha1.js';
+import { sha1Hex } from '../../../../src/store/base/sha1.js';
 import { FEATURE_LEVEL } from '../../../../src/store/commands/spec.js';
 import type { RunHandlers } from '../../../../src/store/lua/lua-engine.js';
 import { DATA_START } from '../../../../src/store/lua/lua-vm.js';

@@ -1,7 +1,7 @@
 // The cache returns the text in memory, whatever it held before and whatever follows the text.
 
 import { expect, it } from 'vitest';
-import { Rng } from '../../../../src/base/rng.js';
+import { Rng } from '../../../../src/store/base/rng.js';
 import { TextCache } from '../../../../src/store/lua/text-cache.js';
 
 it('tells apart texts with the same hash that differ in one byte or in length', () => {

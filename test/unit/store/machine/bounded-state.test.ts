@@ -3,8 +3,8 @@
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, describe, expect, it } from 'vitest';
-import { MARKERS_MAX, markerScript } from '../../../../src/base/marker-scripts.js';
-import { sha1Hex } from '../../../../src/base/sha1.js';
+import { MARKERS_MAX, markerScript } from '../../../../src/base/protocol/marker-scripts.js';
+import { sha1Hex } from '../../../../src/store/base/sha1.js';
 import { Digest } from '../../../../src/store/keyspace/digest.js';
 import { Keyspace } from '../../../../src/store/keyspace/keyspace.js';
 import { OK } from '../../../../src/store/resp/reply.js';

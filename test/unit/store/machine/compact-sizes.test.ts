@@ -2,7 +2,7 @@
 
 import { afterAll, describe, expect, it } from 'vitest';
 import { COMPACT_SIZES_LEVEL } from '../../../../src/base/feature-levels.js';
-import { Rng } from '../../../../src/base/rng.js';
+import { Rng } from '../../../../src/store/base/rng.js';
 import type { HashValue } from '../../../../src/store/keyspace/hash.js';
 import { randomCollectionCommand } from '../../../harness/collection-commands.js';
 import { liveMemory } from '../../../harness/live-memory.js';

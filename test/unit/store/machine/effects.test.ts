@@ -1,7 +1,7 @@
 // The commands that a node propagates to Redis replicas.
 
 import { expect, it } from 'vitest';
-import type { LogRecord } from '../../../../src/base/log-entry.js';
+import type { LogRecord } from '../../../../src/store/base/log-entry.js';
 import { dataCommands } from '../../../../src/store/commands/registry.js';
 import type { Deletion } from '../../../../src/store/commands/spec.js';
 import { Machine } from '../../../../src/store/machine/machine.js';

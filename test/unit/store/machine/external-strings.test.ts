@@ -3,11 +3,11 @@
 import { rmSync } from 'node:fs';
 import { afterAll, describe, expect, onTestFinished, test } from 'vitest';
 import { EXTERNAL_STRINGS_LEVEL } from '../../../../src/base/feature-levels.js';
-import { Rng } from '../../../../src/base/rng.js';
-import { UnreadableValueError } from '../../../../src/base/value-storage.js';
-import { systemPlatform } from '../../../../src/platform/platform.js';
-import { openScratch, volumeOf } from '../../../../src/platform/scratch-file.js';
+import { openScratch, volumeOf } from '../../../../src/platform/files/scratch-file.js';
+import { Rng } from '../../../../src/store/base/rng.js';
+import { UnreadableValueError } from '../../../../src/store/base/value-storage.js';
 import { OUT_OF_MEMORY } from '../../../../src/store/commands/errors.js';
+import { systemPlatform } from '../../../../src/store/platform/platform.js';
 import { openValueFile } from '../../../../src/store/replica/boot/open-value-file.js';
 import { OK } from '../../../../src/store/resp/reply.js';
 import type { Config } from '../../../../src/store/settings/load.js';

@@ -4,9 +4,9 @@
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, describe, expect, it } from 'vitest';
-import { keySlot } from '../../../../src/base/key-slot.js';
-import { markerScript } from '../../../../src/base/marker-scripts.js';
-import { Rng } from '../../../../src/base/rng.js';
+import { keySlot } from '../../../../src/base/protocol/key-slot.js';
+import { markerScript } from '../../../../src/base/protocol/marker-scripts.js';
+import { Rng } from '../../../../src/store/base/rng.js';
 import { EVICT } from '../../../../src/store/commands/eviction.js';
 import { FEED_DEFAULTS } from '../../../../src/store/commands/feeds/definition.js';
 import { FEATURE_LEVEL } from '../../../../src/store/commands/spec.js';

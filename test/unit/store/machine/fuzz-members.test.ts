@@ -4,7 +4,7 @@
 
 import { rmSync } from 'node:fs';
 import { afterAll, describe, expect, it } from 'vitest';
-import { Rng } from '../../../../src/base/rng.js';
+import { Rng } from '../../../../src/store/base/rng.js';
 import { dataRows } from '../../../../src/store/commands/registry.js';
 import { FEATURE_LEVEL } from '../../../../src/store/commands/spec.js';
 import { work } from '../../../../src/store/keyspace/work.js';

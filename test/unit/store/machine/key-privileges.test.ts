@@ -3,8 +3,8 @@
 
 import { describe, expect, it } from 'vitest';
 import { KEY_RULES_LEVEL } from '../../../../src/base/feature-levels.js';
-import type { KeyDeclaration } from '../../../../src/base/key-declarations.js';
-import { markerScript } from '../../../../src/base/marker-scripts.js';
+import type { KeyDeclaration } from '../../../../src/base/protocol/key-declarations.js';
+import { markerScript } from '../../../../src/base/protocol/marker-scripts.js';
 import { declareCommand } from '../../../../src/store/machine/key-rules.js';
 import { ErrorReply, OK } from '../../../../src/store/resp/reply.js';
 import { LoneMachine } from '../../../harness/lone-machine.js';

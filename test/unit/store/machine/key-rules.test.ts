@@ -6,8 +6,8 @@ import {
   covers,
   DECLARED_KINDS,
   type KeyDeclaration,
-} from '../../../../src/base/key-declarations.js';
-import { Rng } from '../../../../src/base/rng.js';
+} from '../../../../src/base/protocol/key-declarations.js';
+import { Rng } from '../../../../src/store/base/rng.js';
 import { ClusterSettings } from '../../../../src/store/machine/cluster-settings.js';
 import { declareCommand, forgetCommand } from '../../../../src/store/machine/key-rules.js';
 import { ErrorReply, OK } from '../../../../src/store/resp/reply.js';

@@ -1,7 +1,7 @@
 // The state machine: entries in, state and replies out; origins, WATCH, databases, replicated time.
 
 import { describe, expect, it } from 'vitest';
-import type { LogRecord, OriginRun } from '../../../../src/base/log-entry.js';
+import type { LogRecord, OriginRun } from '../../../../src/store/base/log-entry.js';
 import { dataCommands } from '../../../../src/store/commands/registry.js';
 import { Machine } from '../../../../src/store/machine/machine.js';
 import { originName } from '../../../../src/store/machine/origins.js';

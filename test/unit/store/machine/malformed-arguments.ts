@@ -1,6 +1,6 @@
 // Generates almost valid calls: from a command's syntax, or by damaging a valid call.
 
-import type { Rng } from '../../../../src/base/rng.js';
+import type { Rng } from '../../../../src/store/base/rng.js';
 import type { Command } from '../../../../src/store/commands/spec.js';
 import { type SyntaxNode, syntaxTree } from '../../../../src/store/commands/syntax-tree.js';
 import { syntaxOf } from '../../../../src/store/commands/syntaxes.js';

@@ -1,6 +1,6 @@
 // Random calls of every write command, and of reads, on a few keys of each type.
 
-import type { Rng } from '../../../../src/base/rng.js';
+import type { Rng } from '../../../../src/store/base/rng.js';
 import { dumpValue } from '../../../../src/store/storage/rdb/dump.js';
 import { randomValue } from '../storage/rdb/contents.js';
 

@@ -2,7 +2,7 @@
 
 import { describe, expect, it } from 'vitest';
 import { SETTING_EDITS_LEVEL } from '../../../../src/base/feature-levels.js';
-import { sha256 } from '../../../../src/platform/checksum.js';
+import { sha256 } from '../../../../src/platform/crypto/checksum.js';
 import { UNLESS_PASSWORD_KNOWN, Users } from '../../../../src/store/machine/acl/users.js';
 import { ClusterSettings } from '../../../../src/store/machine/cluster-settings.js';
 import { ErrorReply } from '../../../../src/store/resp/reply.js';

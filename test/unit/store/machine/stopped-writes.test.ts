@@ -3,7 +3,7 @@
 
 import { rmSync } from 'node:fs';
 import { afterAll, expect, it } from 'vitest';
-import { Rng } from '../../../../src/base/rng.js';
+import { Rng } from '../../../../src/store/base/rng.js';
 import { FEATURE_LEVEL } from '../../../../src/store/commands/spec.js';
 import { encodeReply } from '../../../../src/store/resp/encoder.js';
 import { ErrorReply, type Reply } from '../../../../src/store/resp/reply.js';

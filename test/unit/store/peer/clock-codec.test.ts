@@ -1,7 +1,7 @@
 // Encoding of the frames with which members compare their clocks.
 
 import { expect, it } from 'vitest';
-import { NO_CLOCK_LAG } from '../../../../src/base/clock-lag.js';
+import { NO_CLOCK_LAG } from '../../../../src/store/base/clock-lag.js';
 import {
   decodeClockAnswer,
   decodeClockProbe,

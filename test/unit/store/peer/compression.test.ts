@@ -2,9 +2,8 @@
 
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { expect, test } from 'vitest';
-import { Rng } from '../../../../src/base/rng.js';
-import { systemClock } from '../../../../src/platform/clock.js';
-import { deflateNow } from '../../../../src/platform/deflate.js';
+import { systemClock } from '../../../../src/platform/time/clock.js';
+import { Rng } from '../../../../src/store/base/rng.js';
 import {
   BLOCK_BYTES_MAX,
   DEFLATE,
@@ -20,6 +19,7 @@ import {
   FrameKind,
   frameHead,
 } from '../../../../src/store/peer/frame.js';
+import { deflateNow } from '../../../../src/store/platform/deflate.js';
 import { eventually } from '../../../harness/waiting.js';
 
 const MB = 2 ** 20;

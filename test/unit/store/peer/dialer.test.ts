@@ -1,7 +1,7 @@
 // How long a dialer waits between its connection attempts.
 
 import { expect, it } from 'vitest';
-import { systemClock } from '../../../../src/platform/clock.js';
+import { systemClock } from '../../../../src/platform/time/clock.js';
 import { Dialer } from '../../../../src/store/peer/dialer.js';
 
 /** Returns the delay after each of six failed attempts, in ms. */

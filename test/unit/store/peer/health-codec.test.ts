@@ -1,7 +1,7 @@
 // Encoding of a member's health report.
 
 import { expect, it } from 'vitest';
-import { CONDITION, CONDITIONS } from '../../../../src/base/conditions.js';
+import { CONDITION, CONDITIONS } from '../../../../src/base/protocol/conditions.js';
 import { crcFrame } from '../../../../src/store/peer/crc-frame.js';
 import { BODY_OFFSET, FrameKind } from '../../../../src/store/peer/frame.js';
 import { decodeHealth, encodeHealth } from '../../../../src/store/peer/health-codec.js';

@@ -1,7 +1,7 @@
 // When a connection to a member counts as dead.
 
 import { expect, it } from 'vitest';
-import { systemClock } from '../../../../src/platform/clock.js';
+import { systemClock } from '../../../../src/platform/time/clock.js';
 import { Pinger } from '../../../../src/store/peer/keep-alive.js';
 
 /** Returns the number of pings until the connection is dead; at most 1000. */

@@ -2,9 +2,9 @@
 
 import { generateKeyPairSync } from 'node:crypto';
 import { expect, it } from 'vitest';
-import { systemKeys } from '../../../../src/platform/member-keys.js';
-import { type LinkProof, TlsMemberNet } from '../../../../src/platform/member-net.js';
 import { type OwnKey, PeerNet, voucherText } from '../../../../src/store/peer/peer-net.js';
+import { systemKeys } from '../../../../src/store/platform/members/member-keys.js';
+import { type LinkProof, TlsMemberNet } from '../../../../src/store/platform/members/member-net.js';
 import type { Voucher } from '../../../../src/store/raft/types.js';
 
 const [a, b, c, d] = [0, 1, 2, 3].map(() => systemKeys.create());

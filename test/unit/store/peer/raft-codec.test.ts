@@ -2,7 +2,7 @@
 
 import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import type { LogRecord } from '../../../../src/base/log-entry.js';
+import type { LogRecord } from '../../../../src/store/base/log-entry.js';
 import { decodeRaft, encodeRaft, type PeerMessage } from '../../../../src/store/peer/raft-codec.js';
 import type { Entry } from '../../../../src/store/raft/types.js';
 import { decodeRecord, encodeRecord } from '../../../../src/store/storage/record.js';

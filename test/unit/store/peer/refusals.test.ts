@@ -1,7 +1,7 @@
 // Refusals are always counted, and logged once a minute for each cause and source.
 
 import { describe, expect, it } from 'vitest';
-import { type Clock, systemClock } from '../../../../src/platform/clock.js';
+import { type Clock, systemClock } from '../../../../src/platform/time/clock.js';
 import {
   decodeHello,
   encodeHello,

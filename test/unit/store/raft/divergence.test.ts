@@ -1,7 +1,7 @@
 // A follower stops, with its log unchanged, when the leader lacks its committed entries.
 
 import { expect, it } from 'vitest';
-import { Rng } from '../../../../src/base/rng.js';
+import { Rng } from '../../../../src/store/base/rng.js';
 import { RaftCore } from '../../../../src/store/raft/core.js';
 import type { Message } from '../../../../src/store/raft/messages.js';
 import { CONFIG, entry, voters } from './group.js';

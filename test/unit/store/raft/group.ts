@@ -1,7 +1,7 @@
 // A small group of Raft cores in one process. Tests deliver messages, may delay writes, and may
 // restart a member from what its disk has.
 
-import { Rng } from '../../../../src/base/rng.js';
+import { Rng } from '../../../../src/store/base/rng.js';
 import { RaftCore } from '../../../../src/store/raft/core.js';
 import { membershipOf } from '../../../../src/store/raft/membership.js';
 import type { Message, MessageType } from '../../../../src/store/raft/messages.js';

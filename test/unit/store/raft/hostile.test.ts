@@ -1,7 +1,7 @@
 // Messages from a broken or malicious peer: correct types, arbitrary values.
 
 import { describe, expect, it } from 'vitest';
-import { Rng } from '../../../../src/base/rng.js';
+import { Rng } from '../../../../src/store/base/rng.js';
 import type { Message } from '../../../../src/store/raft/messages.js';
 import { MESSAGE_TYPES } from '../../../sim/raft/message-types.js';
 import { type Body, entries, entry, Member, voters } from './group.js';

@@ -2,7 +2,7 @@
 
 import { describe, expect, it } from 'vitest';
 import { AssertionError } from '../../../../src/base/assert.js';
-import { Rng } from '../../../../src/base/rng.js';
+import { Rng } from '../../../../src/store/base/rng.js';
 import { RaftLog } from '../../../../src/store/raft/log.js';
 import type { Entry } from '../../../../src/store/raft/types.js';
 

@@ -1,7 +1,7 @@
 // Majorities and joint majorities, by examples and by brute force.
 
 import { describe, expect, it } from 'vitest';
-import { Rng } from '../../../../src/base/rng.js';
+import { Rng } from '../../../../src/store/base/rng.js';
 import {
   jointIndex,
   jointVote,

@@ -4,7 +4,7 @@ import { rmSync } from 'node:fs';
 import { expect, it } from 'vitest';
 import { FLOOR_LEVEL } from '../../../../src/base/feature-levels.js';
 import { silentLogger } from '../../../../src/observe/logger.js';
-import { systemPlatform } from '../../../../src/platform/platform.js';
+import { systemPlatform } from '../../../../src/store/platform/platform.js';
 import { REPLICATION_LIMITS } from '../../../../src/store/replica/boot/start-core.js';
 import type { Group } from '../../../../src/store/replica/group.js';
 import { GroupMember } from '../../../../src/store/replica/group-member.js';

@@ -1,7 +1,7 @@
 // How often a member with a failing disk reloads its data.
 
 import { expect, it } from 'vitest';
-import { systemClock } from '../../../../src/platform/clock.js';
+import { systemClock } from '../../../../src/platform/time/clock.js';
 import { ReloadBackoff } from '../../../../src/store/replica/reload-backoff.js';
 
 it('reloads back off to five minutes, and start over after a quiet hour', () => {

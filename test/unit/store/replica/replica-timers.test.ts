@@ -1,7 +1,7 @@
 // When a replica sleeps, and which ticks and polls it gets meanwhile.
 
 import { afterEach, beforeEach, expect, it, vi } from 'vitest';
-import { systemClock } from '../../../../src/platform/clock.js';
+import { systemClock } from '../../../../src/platform/time/clock.js';
 import { ReplicaTimers } from '../../../../src/store/replica/replica-timers.js';
 
 beforeEach(() => void vi.useFakeTimers());

@@ -2,8 +2,8 @@
 
 import { rmSync } from 'node:fs';
 import { afterAll, expect, test } from 'vitest';
-import { type Platform, systemPlatform } from '../../../../src/platform/platform.js';
 import { Keyspace } from '../../../../src/store/keyspace/keyspace.js';
+import { type Platform, systemPlatform } from '../../../../src/store/platform/platform.js';
 import {
   openValueFile,
   withValueFile,

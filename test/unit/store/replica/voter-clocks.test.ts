@@ -1,7 +1,7 @@
 // Which voters' clocks cluster time follows, and which members are probed.
 
 import { describe, expect, it } from 'vitest';
-import { NO_CLOCK_LAG } from '../../../../src/base/clock-lag.js';
+import { NO_CLOCK_LAG } from '../../../../src/store/base/clock-lag.js';
 import {
   type ClockAnswer,
   decodeClockAnswer,

@@ -1,7 +1,7 @@
 // Commands are read back from a payload as they were written.
 
 import { expect, it } from 'vitest';
-import { Rng } from '../../../../src/base/rng.js';
+import { Rng } from '../../../../src/store/base/rng.js';
 import { CommandReader, encodeCommand, hasArgumentOf } from '../../../../src/store/resp/request.js';
 
 it('distinguishes consecutive commands whose prefixes differ in one byte', () => {

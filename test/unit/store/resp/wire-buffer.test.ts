@@ -1,7 +1,7 @@
 // WireBuffers share their scratch memory, and must not see each other's bytes.
 
 import { expect, it } from 'vitest';
-import { Rng } from '../../../../src/base/rng.js';
+import { Rng } from '../../../../src/store/base/rng.js';
 import { WireBuffer } from '../../../../src/store/resp/wire-buffer.js';
 
 it.each([2, 300])('keeps buffers apart that alternate about every %i writes', (period) => {

@@ -4,8 +4,8 @@
 // another node, and `applyNext` applies one entry. A read request is answered once everything is
 // applied that was committed when it was made.
 
-import type { MemoryLimits, OriginRun } from '../../../../src/base/log-entry.js';
-import { systemClock } from '../../../../src/platform/clock.js';
+import { systemClock } from '../../../../src/platform/time/clock.js';
+import type { MemoryLimits, OriginRun } from '../../../../src/store/base/log-entry.js';
 import { FEATURE_LEVEL } from '../../../../src/store/commands/spec.js';
 import type { Keyspace } from '../../../../src/store/keyspace/keyspace.js';
 import type { LuaInterpreter } from '../../../../src/store/lua/lua-vm.js';

@@ -1,7 +1,7 @@
 // Fakes for tests of server commands: a clock, a client, and a server that runs commands.
 
-import type { Clock, Timer } from '../../../../src/platform/clock.js';
 import type { ProcessInfo } from '../../../../src/platform/process.js';
+import type { Clock, Timer } from '../../../../src/platform/time/clock.js';
 import { Users } from '../../../../src/store/machine/acl/users.js';
 import { ErrorReply, type Reply } from '../../../../src/store/resp/reply.js';
 import type { Client, SubscriptionCounts } from '../../../../src/store/server/client.js';

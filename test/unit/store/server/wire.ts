@@ -1,7 +1,7 @@
 // A client connection without a socket: a test delivers input to it and reads the replies.
 
 import Parser from 'redis-parser';
-import type { Connection } from '../../../../src/platform/net.js';
+import type { Connection } from '../../../../src/platform/network/net.js';
 
 /** A connection without a socket. */
 export class FakeConnection implements Connection {

@@ -4,7 +4,7 @@
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { afterAll, expect, it } from 'vitest';
-import { sha256 } from '../../../../src/platform/checksum.js';
+import { sha256 } from '../../../../src/platform/crypto/checksum.js';
 import { type Config, loadConfig } from '../../../../src/store/settings/load.js';
 import { temporaryDirectory } from '../../../harness/temporary-directory.js';
 

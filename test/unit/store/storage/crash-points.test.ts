@@ -4,8 +4,8 @@
 
 import { cpSync, existsSync } from 'node:fs';
 import { afterAll, describe, expect, it } from 'vitest';
-import type { Disk } from '../../../../src/platform/disk.js';
-import { DiskError } from '../../../../src/platform/disk-fault.js';
+import type { Disk } from '../../../../src/platform/files/disk.js';
+import { DiskError } from '../../../../src/platform/files/disk-fault.js';
 import { Keyspace } from '../../../../src/store/keyspace/keyspace.js';
 import { openLogStore } from '../../../../src/store/storage/log-recovery.js';
 import type { LogStore, SnapshotPosition } from '../../../../src/store/storage/log-store.js';

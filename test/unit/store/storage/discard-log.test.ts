@@ -2,7 +2,7 @@
 
 import { mkdirSync, readdirSync, writeFileSync } from 'node:fs';
 import { expect, it } from 'vitest';
-import { type Disk, systemDisk } from '../../../../src/platform/disk.js';
+import { type Disk, systemDisk } from '../../../../src/platform/files/disk.js';
 import { DISCARDED_DIRECTORY, discardLog } from '../../../../src/store/storage/discard-log.js';
 import { baseName, incrName, MANIFEST_NAME } from '../../../../src/store/storage/manifest.js';
 import { temporaryDirectory } from '../../../harness/temporary-directory.js';

@@ -3,8 +3,8 @@
 
 import { existsSync, readFileSync, statSync } from 'node:fs';
 import { afterEach, describe, expect, it } from 'vitest';
-import { systemClock } from '../../../../src/platform/clock.js';
-import { openLevel } from '../../../../src/platform/key-value.js';
+import { systemClock } from '../../../../src/platform/time/clock.js';
+import { openLevel } from '../../../../src/store/platform/key-value.js';
 import { DiskSpace, type DiskSpaceOptions } from '../../../../src/store/storage/disk-space.js';
 import { openLogStore } from '../../../../src/store/storage/log-recovery.js';
 import { openStableStore } from '../../../../src/store/storage/stable-store.js';

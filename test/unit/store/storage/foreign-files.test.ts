@@ -3,7 +3,7 @@
 import { mkdirSync, utimesSync, writeFileSync } from 'node:fs';
 import { basename } from 'node:path';
 import { expect, it } from 'vitest';
-import { systemDisk } from '../../../../src/platform/disk.js';
+import { systemDisk } from '../../../../src/platform/files/disk.js';
 import { findBackup } from '../../../../src/store/storage/backup.js';
 import { findRedisFiles } from '../../../../src/store/storage/foreign-files.js';
 import { temporaryDirectory } from '../../../harness/temporary-directory.js';

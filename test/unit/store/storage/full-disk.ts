@@ -1,8 +1,8 @@
 // A real disk in a temporary directory that can simulate being full. As on a real one, a write that
 // fails may leave part of its data.
 
-import { type Disk, type DiskFile, systemDisk } from '../../../../src/platform/disk.js';
-import { DiskError } from '../../../../src/platform/disk-fault.js';
+import { type Disk, type DiskFile, systemDisk } from '../../../../src/platform/files/disk.js';
+import { DiskError } from '../../../../src/platform/files/disk-fault.js';
 
 export class FullDisk {
   readonly disk: Disk;

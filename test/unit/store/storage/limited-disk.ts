@@ -7,7 +7,7 @@ import {
   type DiskFile,
   syncFile,
   systemDisk,
-} from '../../../../src/platform/disk.js';
+} from '../../../../src/platform/files/disk.js';
 
 const MUTATING_METHODS = [
   'open',

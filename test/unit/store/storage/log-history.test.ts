@@ -3,10 +3,10 @@
 import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, describe, expect, it } from 'vitest';
-import { systemClock } from '../../../../src/platform/clock.js';
-import { systemDisk } from '../../../../src/platform/disk.js';
-import { Pacer } from '../../../../src/platform/pacer.js';
+import { systemDisk } from '../../../../src/platform/files/disk.js';
+import { systemClock } from '../../../../src/platform/time/clock.js';
 import { Keyspace } from '../../../../src/store/keyspace/keyspace.js';
+import { Pacer } from '../../../../src/store/platform/pacer.js';
 import { HistoryReader } from '../../../../src/store/storage/log-history.js';
 import { openLogStore } from '../../../../src/store/storage/log-recovery.js';
 import type { LogStore } from '../../../../src/store/storage/log-store.js';

@@ -4,7 +4,7 @@
 import { cpSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import * as fc from 'fast-check';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { type Disk, type DiskFile, systemDisk } from '../../../../src/platform/disk.js';
+import { type Disk, type DiskFile, systemDisk } from '../../../../src/platform/files/disk.js';
 import { openLogStore, type RecoveredLog } from '../../../../src/store/storage/log-recovery.js';
 import { decodeRecord } from '../../../../src/store/storage/record.js';
 import { LogAssembler, segmentHeader } from '../../../../src/store/storage/segment.js';

@@ -4,7 +4,7 @@
 import { execFileSync } from 'node:child_process';
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { afterEach, describe, expect, it, vi } from 'vitest';
-import { systemDisk } from '../../../../src/platform/disk.js';
+import { systemDisk } from '../../../../src/platform/files/disk.js';
 import { Keyspace } from '../../../../src/store/keyspace/keyspace.js';
 import { openLogStore } from '../../../../src/store/storage/log-recovery.js';
 import type { LogStore, SnapshotPosition } from '../../../../src/store/storage/log-store.js';

@@ -1,9 +1,9 @@
 // Group commit: which appends are written together, and when they are acknowledged.
 
 import { describe, expect, it } from 'vitest';
-import { systemClock } from '../../../../src/platform/clock.js';
-import type { DiskFile } from '../../../../src/platform/disk.js';
-import { DiskError } from '../../../../src/platform/disk-fault.js';
+import type { DiskFile } from '../../../../src/platform/files/disk.js';
+import { DiskError } from '../../../../src/platform/files/disk-fault.js';
+import { systemClock } from '../../../../src/platform/time/clock.js';
 import { type FsyncPolicy, LogWriter } from '../../../../src/store/storage/log-writer.js';
 
 type Callback = (error: Error | null) => void;

@@ -3,10 +3,10 @@
 import { rmSync } from 'node:fs';
 import { Level } from 'level';
 import { afterEach, expect, it, vi } from 'vitest';
-import { Rng } from '../../../../src/base/rng.js';
-import { systemClock } from '../../../../src/platform/clock.js';
-import { systemDisk } from '../../../../src/platform/disk.js';
-import { openLevel } from '../../../../src/platform/key-value.js';
+import { systemDisk } from '../../../../src/platform/files/disk.js';
+import { systemClock } from '../../../../src/platform/time/clock.js';
+import { Rng } from '../../../../src/store/base/rng.js';
+import { openLevel } from '../../../../src/store/platform/key-value.js';
 import { openLogStore } from '../../../../src/store/storage/log-recovery.js';
 import { RING_BYTES } from '../../../../src/store/storage/ring/commit-ring.js';
 import { RING_NAME } from '../../../../src/store/storage/ring/frame.js';

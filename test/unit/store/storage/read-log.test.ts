@@ -2,8 +2,8 @@
 
 import { appendFileSync, readFileSync, truncateSync, writeFileSync } from 'node:fs';
 import { afterAll, describe, expect, it } from 'vitest';
-import { Rng } from '../../../../src/base/rng.js';
-import { systemDisk } from '../../../../src/platform/disk.js';
+import { systemDisk } from '../../../../src/platform/files/disk.js';
+import { Rng } from '../../../../src/store/base/rng.js';
 import { incrName } from '../../../../src/store/storage/manifest.js';
 import { allRecords, type RecordBatches, readLog } from '../../../../src/store/storage/read-log.js';
 import { segmentHeader } from '../../../../src/store/storage/segment.js';

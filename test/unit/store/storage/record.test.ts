@@ -2,7 +2,7 @@
 
 import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import type { LogRecord } from '../../../../src/base/log-entry.js';
+import type { LogRecord } from '../../../../src/store/base/log-entry.js';
 import { decodeRecord, encodeRecord } from '../../../../src/store/storage/record.js';
 
 const RESP = Buffer.from('*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$1\r\nv\r\n');

@@ -2,7 +2,7 @@
 
 import { writeFileSync } from 'node:fs';
 import { expect, it } from 'vitest';
-import { systemDisk } from '../../../../src/platform/disk.js';
+import { systemDisk } from '../../../../src/platform/files/disk.js';
 import { readRedisConf } from '../../../../src/store/storage/redis-conf.js';
 import { temporaryDirectory } from '../../../harness/temporary-directory.js';
 

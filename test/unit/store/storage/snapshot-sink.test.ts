@@ -1,8 +1,8 @@
 // How a snapshot shares a disk with the log.
 
 import { expect, it } from 'vitest';
-import { systemClock } from '../../../../src/platform/clock.js';
-import type { Disk, DiskFile } from '../../../../src/platform/disk.js';
+import type { Disk, DiskFile } from '../../../../src/platform/files/disk.js';
+import { systemClock } from '../../../../src/platform/time/clock.js';
 import { SnapshotSink } from '../../../../src/store/storage/snapshot-sink.js';
 
 const CHUNK = Buffer.alloc(2 ** 21);

@@ -13,11 +13,11 @@ import {
 } from 'node:fs';
 import { Level } from 'level';
 import { afterEach, describe, expect, it } from 'vitest';
-import { crc32 } from '../../../../src/platform/checksum.js';
-import { type Clock, systemClock } from '../../../../src/platform/clock.js';
-import type { Disk } from '../../../../src/platform/disk.js';
-import { systemDisk } from '../../../../src/platform/disk.js';
-import { openLevel } from '../../../../src/platform/key-value.js';
+import { crc32 } from '../../../../src/platform/crypto/checksum.js';
+import type { Disk } from '../../../../src/platform/files/disk.js';
+import { systemDisk } from '../../../../src/platform/files/disk.js';
+import { type Clock, systemClock } from '../../../../src/platform/time/clock.js';
+import { openLevel } from '../../../../src/store/platform/key-value.js';
 import { DATA_FORMAT } from '../../../../src/store/storage/data-format.js';
 import { encodeSealed, NO_STATE } from '../../../../src/store/storage/stable-state.js';
 import { openStableStore, type StableStore } from '../../../../src/store/storage/stable-store.js';

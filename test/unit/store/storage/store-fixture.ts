@@ -3,9 +3,9 @@
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import type { LogRecord } from '../../../../src/base/log-entry.js';
-import { systemClock } from '../../../../src/platform/clock.js';
-import { systemDisk } from '../../../../src/platform/disk.js';
+import { systemDisk } from '../../../../src/platform/files/disk.js';
+import { systemClock } from '../../../../src/platform/time/clock.js';
+import type { LogRecord } from '../../../../src/store/base/log-entry.js';
 import type { LogStore, LogStoreOptions } from '../../../../src/store/storage/log-store.js';
 import { encodeRecord } from '../../../../src/store/storage/record.js';
 

@@ -1,5 +1,5 @@
 // Watches the syncs that this process asks of the kernel, and rebuilds a directory from them alone.
-// The simulator replaces platform/disk.ts, so only this shows that real files are synced.
+// The simulator replaces platform/files/disk.ts, so only this shows that real files are synced.
 
 import fs from 'node:fs';
 import { join } from 'node:path';

@@ -2,9 +2,12 @@
 
 import { readdirSync, rmSync } from 'node:fs';
 import { afterAll, expect, onTestFinished, test } from 'vitest';
-import { Rng } from '../../../../src/base/rng.js';
-import { STORED_VALUE_BYTES_MAX, type ValueLocation } from '../../../../src/base/value-storage.js';
-import { systemDisk } from '../../../../src/platform/disk.js';
+import { systemDisk } from '../../../../src/platform/files/disk.js';
+import { Rng } from '../../../../src/store/base/rng.js';
+import {
+  STORED_VALUE_BYTES_MAX,
+  type ValueLocation,
+} from '../../../../src/store/base/value-storage.js';
 import { ValueFile, type ValueFileOptions } from '../../../../src/store/storage/value-file.js';
 import { temporaryDirectory } from '../../../harness/temporary-directory.js';
 

@@ -2,8 +2,8 @@
 // because nothing else frees the space. Unlike a lack of memory, this cannot be left to `apply`: a
 // command that is refused there has already used space in the log.
 
-import { isMailScriptKey, isNewMailKey } from '../../../../base/mail-on-disk.js';
-import { roleOf } from '../../../../base/script-role.js';
+import { isMailScriptKey, isNewMailKey } from '../../../../base/protocol/mail-on-disk.js';
+import { roleOf } from '../../../../base/protocol/script-role.js';
 import { NO_SCRIPT } from '../../../commands/scripting/scripting.js';
 import type { Machine } from '../../../machine/machine.js';
 import type { Group } from '../../../replica/group.js';

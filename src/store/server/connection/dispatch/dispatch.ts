@@ -2,7 +2,7 @@
 // then routes it. Every request gets exactly one reply, is queued by MULTI, or is postponed and
 // dispatched again.
 
-import { REPLY_PHRASES } from '../../../../base/error-replies.js';
+import { REPLY_PHRASES } from '../../../../base/protocol/error-replies.js';
 import { arityMatches } from '../../../commands/catalogue.js';
 import { withEarlierTimes } from '../../../commands/client-times.js';
 import { NOT_IN_MULTI, OUT_OF_MEMORY, wrongArity } from '../../../commands/errors.js';

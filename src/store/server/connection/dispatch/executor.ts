@@ -1,8 +1,8 @@
 // Runs reads and server commands on this node, and counts every command: INFO commandstats,
 // COMMANDLOG and LATENCY. Writes run in the machine and are only counted here.
 
-import { Rng } from '../../../../base/rng.js';
-import type { Clock } from '../../../../platform/clock.js';
+import type { Clock } from '../../../../platform/time/clock.js';
+import { Rng } from '../../../base/rng.js';
 import { noPermissionInExec } from '../../../commands/permissions.js';
 import type { Command } from '../../../commands/spec.js';
 import type { ReadObserver } from '../../../machine/machine.js';

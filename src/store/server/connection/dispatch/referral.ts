@@ -1,8 +1,8 @@
 // The reply to a command that belongs on another node, because this one has dismissed its client
 // (dismissal.ts), was removed from the cluster, or is stopping.
 
-import { CONDITION, hasAny } from '../../../../base/conditions.js';
-import { keySlot } from '../../../../base/key-slot.js';
+import { CONDITION, hasAny } from '../../../../base/protocol/conditions.js';
+import { keySlot } from '../../../../base/protocol/key-slot.js';
 import { keysOf } from '../../../commands/key-specifications.js';
 import { movedTo } from '../../../machine/sharding/slot-guard.js';
 import { ErrorReply } from '../../../resp/reply.js';

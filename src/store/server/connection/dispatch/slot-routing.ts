@@ -2,7 +2,7 @@
 // runs, so the state machine checks each command again. In an unsharded cluster only
 // `recordCrossSlotUse` runs.
 
-import { keySlot, SlotsInBytes } from '../../../../base/key-slot.js';
+import { keySlot, SlotsInBytes } from '../../../../base/protocol/key-slot.js';
 import { keyPositions } from '../../../commands/key-specifications.js';
 import type { Command } from '../../../commands/spec.js';
 import { changesAll, Undecided } from '../../../machine/sharding/slot-guard.js';

@@ -1,7 +1,7 @@
 // Holds requests, and the replies to refused writes, until the migration of their slot is decided.
 // That takes a few milliseconds unless a shard has no leader.
 
-import type { Timer } from '../../../../platform/clock.js';
+import type { Timer } from '../../../../platform/time/clock.js';
 import { movedTo, type Undecided } from '../../../machine/sharding/slot-guard.js';
 import type { ErrorReply } from '../../../resp/reply.js';
 import type { Server } from '../../server.js';

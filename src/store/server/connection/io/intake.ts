@@ -4,7 +4,7 @@
 // connection's share of memory (client-memory.ts). A client is disconnected only if it reads
 // nothing although only its reading can end the wait for memory.
 
-import type { Connection } from '../../../../platform/net.js';
+import type { Connection } from '../../../../platform/network/net.js';
 import { type Backpressure, HOLD } from './backpressure.js';
 import { ReadProgress } from './read-progress.js';
 

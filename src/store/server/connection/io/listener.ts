@@ -1,7 +1,7 @@
 // Listens for client connections and hands them to the server.
 
-import { listenOrExplain } from '../../../../platform/listen.js';
-import type { Listener, Net } from '../../../../platform/net.js';
+import { listenOrExplain } from '../../../../platform/network/listen.js';
+import type { Listener, Net } from '../../../../platform/network/net.js';
 import type { Config } from '../../../settings/load.js';
 import type { RespServer } from '../resp-server.js';
 

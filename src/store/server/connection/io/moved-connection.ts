@@ -1,8 +1,8 @@
 // A connection that can be handed from the loading server to the real server. Newly registered
 // handlers replace the earlier ones.
 
-import { ConnectionWrapper } from '../../../../platform/connection-wrapper.js';
-import type { Connection } from '../../../../platform/net.js';
+import type { Connection } from '../../../../platform/network/net.js';
+import { ConnectionWrapper } from '../../../platform/connections/connection-wrapper.js';
 
 export class MovedConnection extends ConnectionWrapper implements Connection {
   #onData: (chunk: Buffer) => void = () => {};

@@ -3,8 +3,8 @@
 // above client-output-buffer-limit, or above OUTPUT_LIMIT if that is unlimited.
 
 import { assert } from '../../../../base/assert.js';
-import { putLatin1 } from '../../../../base/latin1.js';
-import type { Connection } from '../../../../platform/net.js';
+import { putLatin1 } from '../../../../base/text/latin1.js';
+import type { Connection } from '../../../../platform/network/net.js';
 import { elementsOf, encodeLongReply, encodeReply, headerOf } from '../../../resp/encoder.js';
 import { EncodedList, LONG_REPLY_BYTES, OK, type Reply } from '../../../resp/reply.js';
 import { SharedPush } from '../../../resp/shared-push.js';

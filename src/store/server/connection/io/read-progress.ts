@@ -1,6 +1,6 @@
 // Tells a client that reads its replies slowly from one that reads nothing.
 
-import type { Connection } from '../../../../platform/net.js';
+import type { Connection } from '../../../../platform/network/net.js';
 
 export const STALL_TIMEOUT_MS = 60_000;
 /** Asking the kernel is expensive, so it happens only this often, and only without other signs. */

@@ -15,7 +15,7 @@
 // client never sees the state go backwards.
 
 import { assert } from '../../../../base/assert.js';
-import { RingBuffer } from '../../../../base/ring-buffer.js';
+import { RingBuffer } from '../../../../base/collections/ring-buffer.js';
 import type { GroupRequests, PendingRead } from '../../../replica/group.js';
 import type { ErrorReply, Reply } from '../../../resp/reply.js';
 import { NO_REPLY } from '../../command.js';

@@ -4,7 +4,7 @@
 // jobs first, so a cheap command waits for only one or two slow commands, however many are queued.
 
 import { assert } from '../../../../base/assert.js';
-import type { Clock } from '../../../../platform/clock.js';
+import type { Clock } from '../../../../platform/time/clock.js';
 import { ErrorReply } from '../../../resp/reply.js';
 import type { Client } from '../../client.js';
 

@@ -8,8 +8,8 @@
 //
 // pubsub/failover-listeners.ts selects the clients. If the leader is removed, all of them leave.
 
-import { pause } from '../../../../platform/deadline.js';
-import { waitUntil } from '../../../../platform/wait-until.js';
+import { pause } from '../../../../platform/time/deadline.js';
+import { waitUntil } from '../../../platform/wait-until.js';
 import { libraryOf } from '../../client-library.js';
 import type { Gate } from '../../gates.js';
 import {

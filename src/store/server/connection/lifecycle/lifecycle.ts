@@ -9,7 +9,7 @@
 // has returned. The first input after a return therefore waits briefly for a FIN.
 
 import { assert } from '../../../../base/assert.js';
-import type { Clock, Timer } from '../../../../platform/clock.js';
+import type { Clock, Timer } from '../../../../platform/time/clock.js';
 import { ErrorReply } from '../../../resp/reply.js';
 
 type State =

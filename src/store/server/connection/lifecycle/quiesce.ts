@@ -2,7 +2,7 @@
 // ioredis does not resend the rest of a partly answered pipeline or transaction, and it does not
 // repeat a WATCH. The gate therefore closes in stages, and what has begun can finish.
 
-import { waitUntil } from '../../../../platform/wait-until.js';
+import { waitUntil } from '../../../platform/wait-until.js';
 import type { Gate, GatedClient, GatedCommand } from '../../gates.js';
 import type { RespServer } from '../resp-server.js';
 import type { Session } from '../session.js';

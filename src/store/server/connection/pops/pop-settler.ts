@@ -5,10 +5,10 @@
 // A settlement travels with the next batch of writes, or alone after a short delay. It is repeated
 // until it is applied. No timer runs while nothing is unsettled.
 
-import type { Timer } from '../../../../platform/clock.js';
-import { waitUntil } from '../../../../platform/wait-until.js';
+import type { Timer } from '../../../../platform/time/clock.js';
 import { NODE } from '../../../machine/acl/users.js';
 import { abandonCommand, settleCommand } from '../../../machine/pops/settlement.js';
+import { waitUntil } from '../../../platform/wait-until.js';
 import type { PendingWrite } from '../../../replica/group.js';
 import type { WritePath } from '../../../replica/writes/write-path.js';
 import { InternalWrite } from '../../internal-write.js';

@@ -5,9 +5,9 @@
 //
 // Where the client has probably given up, the node makes itself certain by not sending the reply.
 
-import type { Timer } from '../../../../platform/clock.js';
-import { waitUntil } from '../../../../platform/wait-until.js';
+import type { Timer } from '../../../../platform/time/clock.js';
 import type { OwnPop } from '../../../machine/pops/own-pops.js';
+import { waitUntil } from '../../../platform/wait-until.js';
 import { ErrorReply } from '../../../resp/reply.js';
 import { PopReturns } from '../../blocking/pop-returns.js';
 import type { Session, SessionServer } from '../session.js';

@@ -1,12 +1,12 @@
 // Decides what the rebalancer does next. The decision is a pure function of a survey, so every
 // node can explain it.
 
-import { SLOTS } from '../../../../base/key-slot.js';
+import { SLOTS } from '../../../../base/protocol/key-slot.js';
 import {
   BATCH_SLOTS,
   evenSlotsPlan,
   type PlannedMigration,
-} from '../../../../base/rebalance-plan.js';
+} from '../../../../base/reports/rebalance-plan.js';
 import { type FullTarget, wantsBalance } from '../../../machine/sharding/rebalance-state.js';
 import { shortageText } from '../target-memory.js';
 import type { Survey, SurveyedShard } from './survey.js';

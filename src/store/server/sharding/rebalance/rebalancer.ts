@@ -2,9 +2,9 @@
 // In each round it surveys the shards and asks one source to start one migration. It keeps nothing
 // between rounds, so a failover or a migration of slot 0 only changes who runs the next round.
 
-import { formatSlots } from '../../../../base/key-slot.js';
-import type { PlannedMigration } from '../../../../base/rebalance-plan.js';
-import { pause, settledWithin } from '../../../../platform/deadline.js';
+import { formatSlots } from '../../../../base/protocol/key-slot.js';
+import type { PlannedMigration } from '../../../../base/reports/rebalance-plan.js';
+import { pause, settledWithin } from '../../../../platform/time/deadline.js';
 import { hasWork, wantsBalance } from '../../../machine/sharding/rebalance-state.js';
 import { COMMON_SLOT } from '../../../machine/sharding/slot-state.js';
 import { OK, type Reply } from '../../../resp/reply.js';

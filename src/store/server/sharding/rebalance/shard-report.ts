@@ -1,13 +1,13 @@
 // What a shard reports about itself to the rebalancer: slots, migrations, memory and load.
 
-import { formatSlots, SLOTS } from '../../../../base/key-slot.js';
+import { formatSlots, SLOTS } from '../../../../base/protocol/key-slot.js';
 import type {
   RunningTransfer,
   ShardNode,
   ShardResources,
-} from '../../../../base/rebalance-status.js';
+} from '../../../../base/reports/rebalance-status.js';
 import { formatEndpoint } from '../../../../config/endpoint.js';
-import { settledWithin } from '../../../../platform/deadline.js';
+import { settledWithin } from '../../../../platform/time/deadline.js';
 import type { FullTarget, RebalancePolicy } from '../../../machine/sharding/rebalance-state.js';
 import type { Handover, OutgoingMigration } from '../../../machine/sharding/slot-state.js';
 import { effectiveMaxmemory } from '../../info/memory-limit.js';

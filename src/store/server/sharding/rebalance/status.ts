@@ -1,7 +1,7 @@
 // Turns a survey into the status that operators see.
 
-import { formatSlots } from '../../../../base/key-slot.js';
-import type { RebalanceStatus, ShardSummary } from '../../../../base/rebalance-status.js';
+import { formatSlots } from '../../../../base/protocol/key-slot.js';
+import type { RebalanceStatus, ShardSummary } from '../../../../base/reports/rebalance-status.js';
 import { drainEdit } from '../../../machine/sharding/rebalance-changes.js';
 import { hasWork } from '../../../machine/sharding/rebalance-state.js';
 import { ErrorReply } from '../../../resp/reply.js';

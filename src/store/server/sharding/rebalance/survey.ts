@@ -1,9 +1,9 @@
 // Collects the reports of all shards.
 
-import { parseSlots } from '../../../../base/key-slot.js';
-import type { ShardNode } from '../../../../base/rebalance-status.js';
+import { parseSlots } from '../../../../base/protocol/key-slot.js';
+import type { ShardNode } from '../../../../base/reports/rebalance-status.js';
 import { formatEndpoint } from '../../../../config/endpoint.js';
-import { within } from '../../../../platform/deadline.js';
+import { within } from '../../../../platform/time/deadline.js';
 import type { RebalancePolicy } from '../../../machine/sharding/rebalance-state.js';
 import type { MemberLocation } from '../../../machine/sharding/slot-map.js';
 import type { ShardsHost } from '../host.js';

@@ -16,7 +16,7 @@ import { Channel } from '../../../../../src/mail/deliver/smtp/channel.js';
 import { NextHops } from '../../../../../src/mail/deliver/smtp/next-hop.js';
 import { phaseTimeouts } from '../../../../../src/mail/deliver/smtp/phase-limits.js';
 import { SmtpClient } from '../../../../../src/mail/deliver/smtp/smtp-client.js';
-import { systemMailPlatform } from '../../../../../src/mail/platform.js';
+import { systemMailPlatform } from '../../../../../src/mail/platform/mail-platform.js';
 import { silentLogger } from '../../../../../src/observe/logger.js';
 import { certificate } from '../../../../harness/certificates.js';
 import { temporaryDirectory } from '../../../../harness/temporary-directory.js';

@@ -20,7 +20,7 @@ import {
 } from '../../../../../src/mail/deliver/smtp/phase-limits.js';
 import type { OutgoingMessage, SendResult } from '../../../../../src/mail/deliver/smtp/sending.js';
 import type { DsnRequest } from '../../../../../src/mail/message/dsn.js';
-import { systemMailPlatform } from '../../../../../src/mail/platform.js';
+import { systemMailPlatform } from '../../../../../src/mail/platform/mail-platform.js';
 import { silentLogger } from '../../../../../src/observe/logger.js';
 import { certificate } from '../../../../harness/certificates.js';
 import { freePort } from '../../../../harness/ports.js';

@@ -1,7 +1,7 @@
 // CL.THROTTLE: documented replies, comparison with an exact bucket, and use by KumoMTA.
 
 import { describe, expect, it } from 'vitest';
-import { Rng } from '../../../../../src/base/rng.js';
+import { Rng } from '../../../../../src/store/base/rng.js';
 import { Subject } from '../../../../compat/subject.js';
 import { LoneMachine } from '../../../../harness/lone-machine.js';
 import { plain } from '../../../../harness/plain-reply.js';

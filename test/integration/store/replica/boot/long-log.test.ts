@@ -3,7 +3,7 @@
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { silentLogger } from '../../../../../src/observe/logger.js';
-import { systemPlatform } from '../../../../../src/platform/platform.js';
+import { systemPlatform } from '../../../../../src/store/platform/platform.js';
 import { restoreBackup } from '../../../../../src/store/replica/boot/restore.js';
 import { allCommands } from '../../../../../src/store/server/commands/registry.js';
 import { Cluster } from '../../../../harness/cluster.js';

@@ -17,10 +17,10 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { silentLogger } from '../../../../../src/observe/logger.js';
-import { crc32 } from '../../../../../src/platform/checksum.js';
-import { systemPlatform } from '../../../../../src/platform/platform.js';
+import { crc32 } from '../../../../../src/platform/crypto/checksum.js';
 import { dataCommands } from '../../../../../src/store/commands/registry.js';
 import { FEATURE_LEVEL } from '../../../../../src/store/commands/spec.js';
+import { systemPlatform } from '../../../../../src/store/platform/platform.js';
 import {
   type OpenedMember,
   openMember,

@@ -18,9 +18,9 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { silentLogger } from '../../../../../src/observe/logger.js';
-import type { Disk } from '../../../../../src/platform/disk.js';
-import { systemPlatform } from '../../../../../src/platform/platform.js';
+import type { Disk } from '../../../../../src/platform/files/disk.js';
 import { FEATURE_LEVEL } from '../../../../../src/store/commands/spec.js';
+import { systemPlatform } from '../../../../../src/store/platform/platform.js';
 import { openMember } from '../../../../../src/store/replica/boot/open-member.js';
 import {
   type RestoreReport,

@@ -2,13 +2,13 @@
 // member's HTTP API records the traffic and can modify it.
 
 import { afterAll, beforeAll, beforeEach, expect, it } from 'vitest';
-import { systemEntropy } from '../../../../../src/platform/entropy.js';
+import { systemEntropy } from '../../../../../src/platform/crypto/entropy.js';
+import { PasswordKeys, proofOfRequest } from '../../../../../src/platform/crypto/password-proof.js';
 import {
   type HttpListener,
   type HttpResponse,
   listenHttp,
-} from '../../../../../src/platform/http.js';
-import { PasswordKeys, proofOfRequest } from '../../../../../src/platform/password-proof.js';
+} from '../../../../../src/platform/http/http.js';
 import { SeedNode } from '../../../../../src/store/replica/boot/seed-node.js';
 import { atlasSettings } from '../../../../../src/store/settings/atlas-settings.js';
 import { configOf } from '../../../../harness/settings.js';

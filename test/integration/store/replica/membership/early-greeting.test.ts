@@ -1,7 +1,7 @@
 // A node answers peer handshakes as soon as it listens, before it has joined its Raft group.
 
 import { expect, it } from 'vitest';
-import { type Platform, systemPlatform } from '../../../../../src/platform/platform.js';
+import { type Platform, systemPlatform } from '../../../../../src/store/platform/platform.js';
 import { eventually, sleep } from '../../../../harness/waiting.js';
 import { NodeGroup } from '../in-process-nodes.js';
 

@@ -2,14 +2,14 @@
 
 import { rmSync, writeFileSync } from 'node:fs';
 import { afterEach, expect, it, onTestFinished } from 'vitest';
-import { parseInfo } from '../../../../../src/base/info-reply.js';
-import { keySlot } from '../../../../../src/base/key-slot.js';
+import { parseInfo } from '../../../../../src/base/protocol/info-reply.js';
+import { keySlot } from '../../../../../src/base/protocol/key-slot.js';
 import type { StoreView } from '../../../../../src/diagnostics/cluster-view.js';
 import { recoveryFindings } from '../../../../../src/diagnostics/recovery-findings.js';
-import { systemPlatform } from '../../../../../src/platform/platform.js';
 import { listBackups } from '../../../../../src/store/backup/catalogue.js';
 import { DESCRIPTION } from '../../../../../src/store/backup/names.js';
 import { openTarget } from '../../../../../src/store/backup/open-target.js';
+import { systemPlatform } from '../../../../../src/store/platform/platform.js';
 import { temporaryDirectory } from '../../../../harness/temporary-directory.js';
 import { eventually } from '../../../../harness/waiting.js';
 import { cli } from '../../../cli/run-cli.js';

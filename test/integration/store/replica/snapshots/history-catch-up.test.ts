@@ -3,8 +3,8 @@
 
 import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { afterEach, describe, expect, it } from 'vitest';
-import type { Connection } from '../../../../../src/platform/net.js';
-import { type Platform, systemPlatform } from '../../../../../src/platform/platform.js';
+import type { Connection } from '../../../../../src/platform/network/net.js';
+import { type Platform, systemPlatform } from '../../../../../src/store/platform/platform.js';
 import { eventually } from '../../../../harness/waiting.js';
 import { NodeGroup, type TestNode } from '../in-process-nodes.js';
 

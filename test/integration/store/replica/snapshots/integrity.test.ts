@@ -3,7 +3,7 @@
 // directly.
 
 import { afterEach, describe, expect, it, vi } from 'vitest';
-import { parseInfo } from '../../../../../src/base/info-reply.js';
+import { parseInfo } from '../../../../../src/base/protocol/info-reply.js';
 import { eventually } from '../../../../harness/waiting.js';
 import { NodeGroup, type TestNode } from '../in-process-nodes.js';
 

@@ -6,8 +6,8 @@ import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'n
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { systemClock } from '../../../../../src/platform/clock.js';
-import { systemDisk } from '../../../../../src/platform/disk.js';
+import { systemDisk } from '../../../../../src/platform/files/disk.js';
+import { systemClock } from '../../../../../src/platform/time/clock.js';
 import { type AcceptedLink, Acceptor } from '../../../../../src/store/peer/acceptor.js';
 import { BODY_OFFSET, FrameKind } from '../../../../../src/store/peer/frame.js';
 import type { Hello, MemberIdentity } from '../../../../../src/store/peer/handshake.js';

@@ -4,9 +4,9 @@
 import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, describe, expect, it } from 'vitest';
-import type { Disk, DiskFile } from '../../../../../src/platform/disk.js';
-import { systemDisk } from '../../../../../src/platform/disk.js';
-import { systemPlatform } from '../../../../../src/platform/platform.js';
+import type { Disk, DiskFile } from '../../../../../src/platform/files/disk.js';
+import { systemDisk } from '../../../../../src/platform/files/disk.js';
+import { systemPlatform } from '../../../../../src/store/platform/platform.js';
 import { eventually } from '../../../../harness/waiting.js';
 import { NodeGroup } from '../in-process-nodes.js';
 

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { beforeEach, describe, expect, it } from 'vitest';
 import { USER_CHANGES_LEVEL } from '../../../../../src/base/feature-levels.js';
 import { silentLogger } from '../../../../../src/observe/logger.js';
-import { type Disk, systemDisk } from '../../../../../src/platform/disk.js';
+import { type Disk, systemDisk } from '../../../../../src/platform/files/disk.js';
 import type { Users } from '../../../../../src/store/machine/acl/users.js';
 import { KnownUsers } from '../../../../../src/store/server/acl/known-users.js';
 import { temporaryDirectory } from '../../../../harness/temporary-directory.js';

@@ -2,8 +2,8 @@
 // while many are blocked.
 
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { systemClock } from '../../../../../src/platform/clock.js';
-import { pause } from '../../../../../src/platform/deadline.js';
+import { systemClock } from '../../../../../src/platform/time/clock.js';
+import { pause } from '../../../../../src/platform/time/deadline.js';
 import { Keyspace } from '../../../../../src/store/keyspace/keyspace.js';
 import { ListValue } from '../../../../../src/store/keyspace/list.js';
 import { ErrorReply } from '../../../../../src/store/resp/reply.js';

@@ -3,9 +3,9 @@
 import { createServer } from 'node:net';
 import { afterAll, beforeAll, beforeEach, expect, it } from 'vitest';
 import { silentLogger } from '../../../../../src/observe/logger.js';
-import { systemEntropy } from '../../../../../src/platform/entropy.js';
-import { tcp } from '../../../../../src/platform/net.js';
-import { systemPskTls } from '../../../../../src/platform/psk-tls.js';
+import { systemEntropy } from '../../../../../src/platform/crypto/entropy.js';
+import { tcp } from '../../../../../src/platform/network/net.js';
+import { systemPskTls } from '../../../../../src/store/platform/connections/psk-tls.js';
 import { Shards } from '../../../../../src/store/server/sharding/shards.js';
 import { RespClient } from '../../../../harness/resp-client.js';
 import { settingsOf } from '../../../../harness/settings.js';

@@ -1,7 +1,7 @@
 // Regression tests for bugs found by the Redis 7.2 Tcl suite (test/compat/tcl-suite.mjs).
 
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
-import { Rng } from '../../../../../src/base/rng.js';
+import { Rng } from '../../../../../src/store/base/rng.js';
 import { MemoryPolicy } from '../../../../../src/store/server/eviction/memory-policy.js';
 import { RawClient, resp } from '../../../../harness/raw-client.js';
 import { setConfig } from '../../../../harness/settings.js';

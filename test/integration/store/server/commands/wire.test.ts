@@ -2,9 +2,9 @@
 
 import { Redis } from 'ioredis';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { systemClock } from '../../../../../src/platform/clock.js';
-import { type Listener, tcp } from '../../../../../src/platform/net.js';
+import { type Listener, tcp } from '../../../../../src/platform/network/net.js';
 import { systemProcess } from '../../../../../src/platform/process.js';
+import { systemClock } from '../../../../../src/platform/time/clock.js';
 import { allCommands } from '../../../../../src/store/server/commands/registry.js';
 import { RespServer } from '../../../../../src/store/server/connection/resp-server.js';
 import { Instruments } from '../../../../../src/store/server/monitoring/instruments.js';

@@ -4,8 +4,8 @@
 
 import * as fc from 'fast-check';
 import { afterEach, describe, expect, test } from 'vitest';
-import { Rng } from '../../../../../src/base/rng.js';
-import { type Clock, systemClock } from '../../../../../src/platform/clock.js';
+import { type Clock, systemClock } from '../../../../../src/platform/time/clock.js';
+import { Rng } from '../../../../../src/store/base/rng.js';
 import { ErrorReply } from '../../../../../src/store/resp/reply.js';
 import { RawClient, resp } from '../../../../harness/raw-client.js';
 import { tries } from '../../../../harness/scale.js';

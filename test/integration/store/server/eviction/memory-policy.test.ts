@@ -1,7 +1,7 @@
 // Eviction, OOM errors and write backpressure at maxmemory on one node.
 
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
-import { Rng } from '../../../../../src/base/rng.js';
+import { Rng } from '../../../../../src/store/base/rng.js';
 import { UNKNOWN_OUTCOME } from '../../../../../src/store/replica/errors.js';
 import { MemoryPolicy } from '../../../../../src/store/server/eviction/memory-policy.js';
 import { RawClient } from '../../../../harness/raw-client.js';

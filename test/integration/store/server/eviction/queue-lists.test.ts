@@ -1,8 +1,8 @@
 // Eviction on a shard that holds the list of queues, but none of the queues.
 
 import { expect, onTestFinished, test } from 'vitest';
-import { keySlot } from '../../../../../src/base/key-slot.js';
-import { Rng } from '../../../../../src/base/rng.js';
+import { keySlot } from '../../../../../src/base/protocol/key-slot.js';
+import { Rng } from '../../../../../src/store/base/rng.js';
 import { SlotMap } from '../../../../../src/store/machine/sharding/slot-map.js';
 import { MemoryPolicy } from '../../../../../src/store/server/eviction/memory-policy.js';
 import { RawClient } from '../../../../harness/raw-client.js';

@@ -2,7 +2,7 @@
 
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { SHARD_CHANNELS_LEVEL } from '../../../../../src/base/feature-levels.js';
-import { keySlot } from '../../../../../src/base/key-slot.js';
+import { keySlot } from '../../../../../src/base/protocol/key-slot.js';
 import { SlotMap } from '../../../../../src/store/machine/sharding/slot-map.js';
 import { ErrorReply } from '../../../../../src/store/resp/reply.js';
 import { until } from '../../../../harness/waiting.js';

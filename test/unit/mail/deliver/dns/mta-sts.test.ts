@@ -2,9 +2,9 @@
 
 import { describe, expect, it, vi } from 'vitest';
 import { MtaSts } from '../../../../../src/mail/deliver/dns/mta-sts.js';
+import type { DnsResolver } from '../../../../../src/mail/platform/dns.js';
 import { silentLogger } from '../../../../../src/observe/logger.js';
-import { systemClock } from '../../../../../src/platform/clock.js';
-import type { DnsResolver } from '../../../../../src/platform/dns.js';
+import { systemClock } from '../../../../../src/platform/time/clock.js';
 
 const HOUR_MS = 3_600_000;
 const CACHED = { mode: 'enforce', mx: ['old.example.net'] };

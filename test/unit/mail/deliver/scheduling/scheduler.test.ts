@@ -12,7 +12,7 @@ import {
   type SlotReply,
   SlotStore,
 } from '../../../../../src/mail/deliver/scheduling/slot-store.js';
-import { systemEntropy } from '../../../../../src/platform/entropy.js';
+import { systemEntropy } from '../../../../../src/platform/crypto/entropy.js';
 import { MemoryJobStore, TestClock } from '../../../../../src/testing/exports.js';
 
 const LIMITS = { name: 'b.test', concurrency: 5, rate: 0, messagesPerConnection: 0 };

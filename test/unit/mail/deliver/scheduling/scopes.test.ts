@@ -5,7 +5,7 @@ import {
   PauseScopes,
   type ScopedRoute,
 } from '../../../../../src/mail/deliver/scheduling/scopes.js';
-import { systemClock } from '../../../../../src/platform/clock.js';
+import { systemClock } from '../../../../../src/platform/time/clock.js';
 
 it.each(['login', 'token'] as const)('blames the %s by the signal, whatever the text', (signal) => {
   const feedback = { signal, reason: '535 5.7.8 no OAuth token was sent' };

@@ -3,7 +3,7 @@
 import { expect, it } from 'vitest';
 import { SlotPool } from '../../../../../src/mail/deliver/scheduling/slot-pool.js';
 import { SLOT_LEASE_MS, SlotStore } from '../../../../../src/mail/deliver/scheduling/slot-store.js';
-import { systemEntropy } from '../../../../../src/platform/entropy.js';
+import { systemEntropy } from '../../../../../src/platform/crypto/entropy.js';
 import { MemoryJobStore, TestClock } from '../../../../../src/testing/exports.js';
 
 function heldSlot() {

@@ -4,8 +4,8 @@ import { text } from 'node:stream/consumers';
 import { finished } from 'node:stream/promises';
 import { SMTPStream } from 'smtp-server/lib/smtp-stream.js';
 import { expect, it } from 'vitest';
-import { Rng } from '../../../../../src/base/rng.js';
 import { unescapeAfterBareLf } from '../../../../../src/mail/receive/adapter/escaped-dots.js';
+import { Rng } from '../../../../../src/store/base/rng.js';
 
 const PIECES = ['\r\n', '\r\n', '\r', '\n', '.', '..', 'a', 'some', 'longer text'];
 

@@ -1,7 +1,7 @@
 // TTL between entries, when this node's clock is ahead of replicated time.
 
 import { describe, expect, it } from 'vitest';
-import { Rng } from '../../../../../src/base/rng.js';
+import { Rng } from '../../../../../src/store/base/rng.js';
 import { MemoryBudget } from '../../../../../src/store/commands/memory-budget.js';
 import { dataCommands } from '../../../../../src/store/commands/registry.js';
 import type { CommandContext } from '../../../../../src/store/commands/spec.js';

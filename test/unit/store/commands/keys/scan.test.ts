@@ -2,7 +2,7 @@
 // must not depend on slots, and between calls.
 
 import { describe, expect, it } from 'vitest';
-import { Rng } from '../../../../../src/base/rng.js';
+import { Rng } from '../../../../../src/store/base/rng.js';
 import { parseCursor } from '../../../../../src/store/commands/keys/scan.js';
 import { ErrorReply } from '../../../../../src/store/resp/reply.js';
 import { Subject } from '../../../../compat/subject.js';

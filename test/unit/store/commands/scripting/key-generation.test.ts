@@ -1,7 +1,7 @@
 // A generation of keys is replicated state, and must behave exactly like a Set.
 
 import { expect, it } from 'vitest';
-import { Rng } from '../../../../../src/base/rng.js';
+import { Rng } from '../../../../../src/store/base/rng.js';
 import {
   GENERATION_KEYS,
   KeyGeneration,

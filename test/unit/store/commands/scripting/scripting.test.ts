@@ -2,7 +2,7 @@
 // and snapshots.
 
 import { describe, expect, it } from 'vitest';
-import { sha1Hex } from '../../../../../src/base/sha1.js';
+import { sha1Hex } from '../../../../../src/store/base/sha1.js';
 import { membershipOf } from '../../../../../src/store/raft/membership.js';
 import { auxOf, parseAux } from '../../../../../src/store/replica/snapshots/snapshot-aux.js';
 import { ErrorReply, OK, type Reply } from '../../../../../src/store/resp/reply.js';

@@ -1,7 +1,7 @@
 // Generated from the command table: a feed reports every write, and no write damages its stream.
 
 import { expect, it } from 'vitest';
-import { Rng } from '../../../../../src/base/rng.js';
+import { Rng } from '../../../../../src/store/base/rng.js';
 import { keysOf } from '../../../../../src/store/commands/key-specifications.js';
 import { eventsOfClasses } from '../../../../../src/store/keyspace/events.js';
 import { fixtureFor, randomCall, WRITE_COMMANDS } from '../../../../harness/every-write.js';

@@ -2,7 +2,7 @@
 
 import { rmSync } from 'node:fs';
 import { afterAll, describe, expect, it } from 'vitest';
-import { Rng } from '../../../../../src/base/rng.js';
+import { Rng } from '../../../../../src/store/base/rng.js';
 import { FEEDS_MAX } from '../../../../../src/store/commands/feeds/definition.js';
 import { VictimSelector } from '../../../../../src/store/server/eviction/victims.js';
 import { LoneMachine } from '../../../../harness/lone-machine.js';

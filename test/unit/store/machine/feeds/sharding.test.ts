@@ -3,7 +3,7 @@
 import { rmSync } from 'node:fs';
 import { afterAll, expect, it } from 'vitest';
 import { FLOOR_LEVEL } from '../../../../../src/base/feature-levels.js';
-import { keySlot } from '../../../../../src/base/key-slot.js';
+import { keySlot } from '../../../../../src/base/protocol/key-slot.js';
 import { FEEDS_MAX } from '../../../../../src/store/commands/feeds/definition.js';
 import { SlotMigration } from '../../../../../src/store/server/sharding/slot-migration.js';
 import { FeedReader } from '../../../../harness/feed-reader.js';

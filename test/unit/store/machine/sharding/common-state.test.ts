@@ -2,7 +2,7 @@
 // repeated.
 
 import { beforeEach, expect, it } from 'vitest';
-import { sha256 } from '../../../../../src/platform/checksum.js';
+import { sha256 } from '../../../../../src/platform/crypto/checksum.js';
 import type { Section } from '../../../../../src/store/machine/sharding/common-state.js';
 import { SLOTS_COMMAND } from '../../../../../src/store/machine/sharding/slots.js';
 import { ErrorReply, OK, type Reply } from '../../../../../src/store/resp/reply.js';

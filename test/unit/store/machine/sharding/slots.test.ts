@@ -4,7 +4,7 @@
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { beforeEach, describe, expect, it } from 'vitest';
-import { keySlot } from '../../../../../src/base/key-slot.js';
+import { keySlot } from '../../../../../src/base/protocol/key-slot.js';
 import { keyPositions } from '../../../../../src/store/commands/key-specifications.js';
 import { SLOTS_COMMAND } from '../../../../../src/store/machine/sharding/slots.js';
 import { ErrorReply, OK } from '../../../../../src/store/resp/reply.js';

@@ -4,7 +4,7 @@ import { mkdirSync, readdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it, vi } from 'vitest';
 import { silentLogger } from '../../../../../src/observe/logger.js';
-import { systemPlatform } from '../../../../../src/platform/platform.js';
+import { systemPlatform } from '../../../../../src/store/platform/platform.js';
 import { initialRoster } from '../../../../../src/store/raft/roster.js';
 import { MemberMark } from '../../../../../src/store/replica/boot/member-mark.js';
 import { configOf } from '../../../../harness/settings.js';

@@ -6,7 +6,7 @@ import {
   conditionNames,
   conditionSet,
   type MemberCondition,
-} from '../../../../../src/base/conditions.js';
+} from '../../../../../src/base/protocol/conditions.js';
 import { silentLogger } from '../../../../../src/observe/logger.js';
 import type { HealthReport } from '../../../../../src/store/peer/health-codec.js';
 import { membershipOf } from '../../../../../src/store/raft/membership.js';

@@ -1,7 +1,7 @@
 // How long the leader regards a member as unreachable or healthy.
 
 import { expect, it } from 'vitest';
-import { CONDITION } from '../../../../../src/base/conditions.js';
+import { CONDITION } from '../../../../../src/base/protocol/conditions.js';
 import type { PeerStatus } from '../../../../../src/store/raft/types.js';
 import type { GroupContext } from '../../../../../src/store/replica/group-context.js';
 import { GroupHealth } from '../../../../../src/store/replica/health/group-health.js';

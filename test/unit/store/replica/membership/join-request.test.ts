@@ -1,7 +1,7 @@
 // Error messages for a failed join request.
 
 import { expect, it } from 'vitest';
-import { systemClock } from '../../../../../src/platform/clock.js';
+import { systemClock } from '../../../../../src/platform/time/clock.js';
 import type { PeerNet } from '../../../../../src/store/peer/peer-net.js';
 import {
   askToJoin,

@@ -3,8 +3,8 @@
 // leave the voters without a majority.
 
 import { describe, expect, it } from 'vitest';
-import { CONDITION, standingOf } from '../../../../../src/base/conditions.js';
 import { FLOOR_LEVEL } from '../../../../../src/base/feature-levels.js';
+import { CONDITION, standingOf } from '../../../../../src/base/protocol/conditions.js';
 import { membershipOf } from '../../../../../src/store/raft/membership.js';
 import type { Membership, RosterMember } from '../../../../../src/store/raft/types.js';
 import type {

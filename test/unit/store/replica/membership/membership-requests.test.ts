@@ -1,7 +1,7 @@
 // An operator's request either becomes a membership change or is refused with advice.
 
 import { describe, expect, it } from 'vitest';
-import { CONDITION, standingOf } from '../../../../../src/base/conditions.js';
+import { CONDITION, standingOf } from '../../../../../src/base/protocol/conditions.js';
 import { membershipOf } from '../../../../../src/store/raft/membership.js';
 import type { Membership, RosterMember } from '../../../../../src/store/raft/types.js';
 import type { MemberFacts } from '../../../../../src/store/replica/membership/member-facts.js';

@@ -3,7 +3,7 @@
 
 import { expect, it } from 'vitest';
 import { FLOOR_LEVEL } from '../../../../../src/base/feature-levels.js';
-import type { Clock } from '../../../../../src/platform/clock.js';
+import type { Clock } from '../../../../../src/platform/time/clock.js';
 import { membershipOf } from '../../../../../src/store/raft/membership.js';
 import type { Membership } from '../../../../../src/store/raft/types.js';
 import {

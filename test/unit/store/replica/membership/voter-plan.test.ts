@@ -1,8 +1,8 @@
 // Which members vote, given their zones and roles and the replication factor.
 
 import { describe, expect, it } from 'vitest';
-import { standingOf } from '../../../../../src/base/conditions.js';
 import { FLOOR_LEVEL } from '../../../../../src/base/feature-levels.js';
+import { standingOf } from '../../../../../src/base/protocol/conditions.js';
 import { membershipOf } from '../../../../../src/store/raft/membership.js';
 import { rosterFrom } from '../../../../../src/store/raft/membership-json.js';
 import { wantedRole } from '../../../../../src/store/raft/placement.js';

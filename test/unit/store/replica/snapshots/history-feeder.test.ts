@@ -2,9 +2,9 @@
 // first entry in the leader's memory (the base).
 
 import { afterAll, describe, expect, it } from 'vitest';
-import type { Clock } from '../../../../../src/platform/clock.js';
-import { systemClock } from '../../../../../src/platform/clock.js';
-import { systemDisk } from '../../../../../src/platform/disk.js';
+import { systemDisk } from '../../../../../src/platform/files/disk.js';
+import type { Clock } from '../../../../../src/platform/time/clock.js';
+import { systemClock } from '../../../../../src/platform/time/clock.js';
 import type { Append } from '../../../../../src/store/raft/messages.js';
 import {
   type FeederParts,

@@ -1,8 +1,8 @@
 // A background snapshot pauses between its slices only while the node has clients.
 
 import { afterAll, expect, it } from 'vitest';
-import { type Clock, systemClock } from '../../../../../src/platform/clock.js';
-import { systemDisk } from '../../../../../src/platform/disk.js';
+import { systemDisk } from '../../../../../src/platform/files/disk.js';
+import { type Clock, systemClock } from '../../../../../src/platform/time/clock.js';
 import { SnapshotWalk } from '../../../../../src/store/replica/snapshots/snapshot-walk.js';
 import { SnapshotSink } from '../../../../../src/store/storage/snapshot-sink.js';
 import { LoneMachine } from '../../../../harness/lone-machine.js';

@@ -2,7 +2,7 @@
 
 import { mkdirSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { afterEach, beforeEach, expect, it } from 'vitest';
-import { systemDisk } from '../../../../../src/platform/disk.js';
+import { systemDisk } from '../../../../../src/platform/files/disk.js';
 import {
   UNDO_RETENTION_MS,
   UndoRetention,

@@ -2,7 +2,7 @@
 
 import { expect, test, vi } from 'vitest';
 import { FLOOR_LEVEL } from '../../../../../src/base/feature-levels.js';
-import { systemClock } from '../../../../../src/platform/clock.js';
+import { systemClock } from '../../../../../src/platform/time/clock.js';
 import { EntryBuffers } from '../../../../../src/store/peer/entry-buffers.js';
 import { encodeNack, NackReason } from '../../../../../src/store/peer/proposal-codec.js';
 import type { PendingWrite } from '../../../../../src/store/replica/group.js';

@@ -1,7 +1,7 @@
 // What a blocked client gets in each of its states, with explicit times and commits.
 
 import { beforeEach, describe, expect, test, vi } from 'vitest';
-import { Rng } from '../../../../../src/base/rng.js';
+import { Rng } from '../../../../../src/store/base/rng.js';
 import type { Command } from '../../../../../src/store/commands/spec.js';
 import { CLUSTER_DOWN, UNKNOWN_OUTCOME } from '../../../../../src/store/replica/errors.js';
 import { encodeReply } from '../../../../../src/store/resp/encoder.js';

@@ -1,7 +1,7 @@
 // A node briefly delays blocking pops when other nodes compete for the same elements.
 
 import { expect, test } from 'vitest';
-import { Rng } from '../../../../../src/base/rng.js';
+import { Rng } from '../../../../../src/store/base/rng.js';
 import { FairnessDelay } from '../../../../../src/store/server/blocking/fairness.js';
 
 /** How many of a thousand attempts are delayed. */

@@ -1,8 +1,8 @@
 // CLUSTER on a node with `cluster-enabled`, compared with what Redis answers.
 
 import { describe, expect, it } from 'vitest';
-import { keySlot } from '../../../../../src/base/key-slot.js';
-import { sha1Hex } from '../../../../../src/base/sha1.js';
+import { keySlot } from '../../../../../src/base/protocol/key-slot.js';
+import { sha1Hex } from '../../../../../src/store/base/sha1.js';
 import { SlotMap } from '../../../../../src/store/machine/sharding/slot-map.js';
 import { Metrics } from '../../../../../src/store/metrics/metrics.js';
 import { plain } from '../../../../harness/plain-reply.js';

@@ -1,7 +1,7 @@
 // Which keys are chosen for eviction.
 
 import { expect, test } from 'vitest';
-import { Rng } from '../../../../../src/base/rng.js';
+import { Rng } from '../../../../../src/store/base/rng.js';
 import type { Database } from '../../../../../src/store/keyspace/database.js';
 import { HashValue } from '../../../../../src/store/keyspace/hash.js';
 import { Keyspace } from '../../../../../src/store/keyspace/keyspace.js';

@@ -1,7 +1,7 @@
 // INFO: its sections, fields, and the names that dashboards read.
 
 import { beforeEach, describe, expect, it } from 'vitest';
-import { CONDITION } from '../../../../../src/base/conditions.js';
+import { CONDITION } from '../../../../../src/base/protocol/conditions.js';
 import { ErrorReply } from '../../../../../src/store/resp/reply.js';
 import { humanBytes } from '../../../../../src/store/server/info/format.js';
 import { infoText } from '../../../../../src/store/server/info/sections.js';

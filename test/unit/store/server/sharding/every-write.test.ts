@@ -2,8 +2,8 @@
 // must end up with the same data as an unsharded reference.
 
 import { expect, it } from 'vitest';
-import { keySlot } from '../../../../../src/base/key-slot.js';
-import { Rng } from '../../../../../src/base/rng.js';
+import { keySlot } from '../../../../../src/base/protocol/key-slot.js';
+import { Rng } from '../../../../../src/store/base/rng.js';
 import { type Command, FEATURE_LEVEL } from '../../../../../src/store/commands/spec.js';
 import { SlotMigration } from '../../../../../src/store/server/sharding/slot-migration.js';
 import { fixtureFor, randomCall, WRITE_COMMANDS } from '../../../../harness/every-write.js';

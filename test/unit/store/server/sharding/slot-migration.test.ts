@@ -3,10 +3,10 @@
 
 import { beforeEach, expect, it } from 'vitest';
 import { FLOOR_LEVEL } from '../../../../../src/base/feature-levels.js';
-import { keySlot, SLOTS } from '../../../../../src/base/key-slot.js';
-import { Rng } from '../../../../../src/base/rng.js';
-import { type Clock, systemClock } from '../../../../../src/platform/clock.js';
-import { pause } from '../../../../../src/platform/deadline.js';
+import { keySlot, SLOTS } from '../../../../../src/base/protocol/key-slot.js';
+import { type Clock, systemClock } from '../../../../../src/platform/time/clock.js';
+import { pause } from '../../../../../src/platform/time/deadline.js';
+import { Rng } from '../../../../../src/store/base/rng.js';
 import { FEATURE_LEVEL } from '../../../../../src/store/commands/spec.js';
 import { SLOTS_COMMAND } from '../../../../../src/store/machine/sharding/slots.js';
 import { ErrorReply } from '../../../../../src/store/resp/reply.js';

@@ -1,7 +1,7 @@
 // Two state machines as shards A and B, connected without a network. A owns all slots.
 
 import { silentLogger } from '../../../../../src/observe/logger.js';
-import { systemClock } from '../../../../../src/platform/clock.js';
+import { systemClock } from '../../../../../src/platform/time/clock.js';
 import { SLOTS_COMMAND } from '../../../../../src/store/machine/sharding/slots.js';
 import { ErrorReply, type Reply } from '../../../../../src/store/resp/reply.js';
 import type { ShardsHost } from '../../../../../src/store/server/sharding/host.js';

@@ -1,7 +1,7 @@
 // Which node reports itself as master, and what Sentinel clients are told.
 
 import { beforeEach, describe, expect, it } from 'vitest';
-import { CONDITION } from '../../../../../src/base/conditions.js';
+import { CONDITION } from '../../../../../src/base/protocol/conditions.js';
 import { DEFERRED } from '../../../../../src/store/server/command.js';
 import { clusterInfo } from '../../../../../src/store/server/sharding/cluster-view.js';
 import { Topology } from '../../../../../src/store/server/topology/topology.js';

@@ -1,8 +1,8 @@
 // Prints the contents of a keyspace in the same form as harness/database-contents.ts prints those
 // of a server, and creates keyspaces for tests.
 
-import { formatDouble } from '../../../../../src/base/numbers.js';
-import type { Rng } from '../../../../../src/base/rng.js';
+import { formatDouble } from '../../../../../src/base/text/numbers.js';
+import type { Rng } from '../../../../../src/store/base/rng.js';
 import { HashValue } from '../../../../../src/store/keyspace/hash.js';
 import type { Keyspace } from '../../../../../src/store/keyspace/keyspace.js';
 import { ListValue } from '../../../../../src/store/keyspace/list.js';

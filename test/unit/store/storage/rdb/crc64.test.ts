@@ -1,7 +1,7 @@
 // The checksum of RDB files against known values.
 
 import { describe, expect, it } from 'vitest';
-import { Rng } from '../../../../../src/base/rng.js';
+import { Rng } from '../../../../../src/store/base/rng.js';
 import { Crc64 } from '../../../../../src/store/storage/rdb/crc64.js';
 
 /** An independent implementation that follows the definition bit by bit. */

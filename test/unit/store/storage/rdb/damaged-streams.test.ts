@@ -2,7 +2,7 @@
 // because an exception in `apply` would crash all members.
 
 import { describe, expect, it } from 'vitest';
-import { Rng } from '../../../../../src/base/rng.js';
+import { Rng } from '../../../../../src/store/base/rng.js';
 import { dumpValue, restoreValue } from '../../../../../src/store/storage/rdb/dump.js';
 import { Subject } from '../../../../compat/subject.js';
 import { SCALE, tries } from '../../../../harness/scale.js';

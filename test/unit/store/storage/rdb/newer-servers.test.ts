@@ -6,7 +6,7 @@ import { writeFileSync } from 'node:fs';
 import { expect, it } from 'vitest';
 import { Part } from '../../../../../src/cli/import/part.js';
 import { readInBatches } from '../../../../../src/cli/import/rdb-keys.js';
-import { systemDisk } from '../../../../../src/platform/disk.js';
+import { systemDisk } from '../../../../../src/platform/files/disk.js';
 import { Keyspace } from '../../../../../src/store/keyspace/keyspace.js';
 import { Crc64 } from '../../../../../src/store/storage/rdb/crc64.js';
 import { loadRdbFile } from '../../../../../src/store/storage/rdb/reader.js';

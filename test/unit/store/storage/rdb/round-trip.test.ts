@@ -2,10 +2,9 @@
 
 import { writeFileSync } from 'node:fs';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { Rng } from '../../../../../src/base/rng.js';
-import { systemClock } from '../../../../../src/platform/clock.js';
-import { type Disk, systemDisk } from '../../../../../src/platform/disk.js';
-import { Pacer } from '../../../../../src/platform/pacer.js';
+import { type Disk, systemDisk } from '../../../../../src/platform/files/disk.js';
+import { systemClock } from '../../../../../src/platform/time/clock.js';
+import { Rng } from '../../../../../src/store/base/rng.js';
 import { Digest } from '../../../../../src/store/keyspace/digest.js';
 import { HashValue } from '../../../../../src/store/keyspace/hash.js';
 import { Keyspace } from '../../../../../src/store/keyspace/keyspace.js';
@@ -16,6 +15,7 @@ import { SortedSetValue } from '../../../../../src/store/keyspace/sorted-set.js'
 import { StreamValue } from '../../../../../src/store/keyspace/stream.js';
 import { ID_MIN, idAfter } from '../../../../../src/store/keyspace/stream-id.js';
 import type { CollectionValue, Value } from '../../../../../src/store/keyspace/value.js';
+import { Pacer } from '../../../../../src/store/platform/pacer.js';
 import { dumpValue, restoreValue } from '../../../../../src/store/storage/rdb/dump.js';
 import type { AuxFields } from '../../../../../src/store/storage/rdb/format.js';
 import {

@@ -2,8 +2,8 @@
 
 import { readFileSync } from 'node:fs';
 import { afterEach, expect, it } from 'vitest';
-import { Rng } from '../../../../../src/base/rng.js';
-import { systemDisk } from '../../../../../src/platform/disk.js';
+import { systemDisk } from '../../../../../src/platform/files/disk.js';
+import { Rng } from '../../../../../src/store/base/rng.js';
 import { CommitRing } from '../../../../../src/store/storage/ring/commit-ring.js';
 import { RING_NAME, SECTOR_BYTES } from '../../../../../src/store/storage/ring/frame.js';
 import { scanRing } from '../../../../../src/store/storage/ring/scan-ring.js';

@@ -1,7 +1,7 @@
 // What a connection gets while the node loads its data.
 
 import { afterEach, beforeEach, expect, it } from 'vitest';
-import { systemClock } from '../../../../../../src/platform/clock.js';
+import { systemClock } from '../../../../../../src/platform/time/clock.js';
 import { ErrorReply } from '../../../../../../src/store/resp/reply.js';
 import { MovedConnection } from '../../../../../../src/store/server/connection/io/moved-connection.js';
 import { sleep, until } from '../../../../../harness/waiting.js';

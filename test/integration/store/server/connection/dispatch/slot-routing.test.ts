@@ -1,7 +1,7 @@
 // Which requests a node in a sharded cluster accepts. It finds their keys without decoding them.
 
 import { afterAll, expect, it } from 'vitest';
-import { keySlot } from '../../../../../../src/base/key-slot.js';
+import { keySlot } from '../../../../../../src/base/protocol/key-slot.js';
 import { SlotMap } from '../../../../../../src/store/machine/sharding/slot-map.js';
 import { encodeCommand } from '../../../../../../src/store/resp/request.js';
 import { until } from '../../../../../harness/waiting.js';

@@ -2,7 +2,7 @@
 // compares the rules themselves with Redis.
 
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { systemClock } from '../../../../../../src/platform/clock.js';
+import { systemClock } from '../../../../../../src/platform/time/clock.js';
 import { sleep } from '../../../../../harness/waiting.js';
 import { FakeConnection } from '../../../../../unit/store/server/wire.js';
 import { makeServer } from '../../test-server.js';

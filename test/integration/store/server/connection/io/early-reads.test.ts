@@ -2,7 +2,7 @@
 // sent, and that they are counted once.
 
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { systemClock } from '../../../../../../src/platform/clock.js';
+import { systemClock } from '../../../../../../src/platform/time/clock.js';
 import { ErrorReply } from '../../../../../../src/store/resp/reply.js';
 import { resp } from '../../../../../harness/raw-client.js';
 import { FakeConnection } from '../../../../../unit/store/server/wire.js';

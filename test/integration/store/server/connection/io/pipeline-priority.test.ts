@@ -3,8 +3,8 @@
 import { once } from 'node:events';
 import { connect, type Socket } from 'node:net';
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { systemClock } from '../../../../../../src/platform/clock.js';
-import { type Listener, tcp } from '../../../../../../src/platform/net.js';
+import { type Listener, tcp } from '../../../../../../src/platform/network/net.js';
+import { systemClock } from '../../../../../../src/platform/time/clock.js';
 import { listen } from '../../../../../../src/store/server/connection/io/listener.js';
 import type { Session } from '../../../../../../src/store/server/connection/session.js';
 import { resp } from '../../../../../harness/raw-client.js';

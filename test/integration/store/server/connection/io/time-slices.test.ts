@@ -1,7 +1,7 @@
 // Fair scheduling: slow commands and disconnected clients do not delay other clients.
 
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
-import { systemClock } from '../../../../../../src/platform/clock.js';
+import { systemClock } from '../../../../../../src/platform/time/clock.js';
 import {
   CHEAP_COMMAND_MICROS,
   type SlicedConnection,

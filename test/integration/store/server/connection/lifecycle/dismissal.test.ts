@@ -1,7 +1,7 @@
 // What a former primary does with its connections once it cannot serve them.
 
 import { afterEach, beforeEach, describe, expect, onTestFinished, test } from 'vitest';
-import { CONDITION } from '../../../../../../src/base/conditions.js';
+import { CONDITION } from '../../../../../../src/base/protocol/conditions.js';
 import { Dismissal } from '../../../../../../src/store/server/connection/lifecycle/dismissal.js';
 import { atlasSettings } from '../../../../../../src/store/settings/atlas-settings.js';
 import { RawClient } from '../../../../../harness/raw-client.js';

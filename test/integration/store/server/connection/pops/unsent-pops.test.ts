@@ -1,7 +1,7 @@
 // With default settings, a pop whose reply is never sent is undone, and no other pop is.
 
 import { afterEach, beforeEach, describe, expect, onTestFinished, test } from 'vitest';
-import { systemPlatform } from '../../../../../../src/platform/platform.js';
+import { systemPlatform } from '../../../../../../src/store/platform/platform.js';
 import { luaOf } from '../../../../../../src/store/replica/boot/own-data.js';
 import { WATCH_MS } from '../../../../../../src/store/server/connection/pops/reply-delivery.js';
 import { RawClient, resp } from '../../../../../harness/raw-client.js';

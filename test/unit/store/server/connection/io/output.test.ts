@@ -1,8 +1,8 @@
 // Outputs share one staging buffer, of which a socket may accept any part.
 
 import { expect, it } from 'vitest';
-import { Rng } from '../../../../../../src/base/rng.js';
-import type { Connection } from '../../../../../../src/platform/net.js';
+import type { Connection } from '../../../../../../src/platform/network/net.js';
+import { Rng } from '../../../../../../src/store/base/rng.js';
 import { encodeReply } from '../../../../../../src/store/resp/encoder.js';
 import { DoubleReply, EncodedList, PairsReply } from '../../../../../../src/store/resp/reply.js';
 import {

@@ -2,7 +2,7 @@
 
 import { expect, it } from 'vitest';
 import { SHARD_CONDITION_LEVEL } from '../../../../../../src/base/feature-levels.js';
-import { formatSlots, parseSlots } from '../../../../../../src/base/key-slot.js';
+import { formatSlots, parseSlots } from '../../../../../../src/base/protocol/key-slot.js';
 import {
   DEFAULT_POLICY,
   type RebalancePolicy,

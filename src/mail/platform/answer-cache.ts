@@ -1,0 +1,35 @@
+// A size-bounded TTL cache for the results of asynchronous lookups. Failures are not kept.
+
+import type { Clock } from '../../platform/time/clock.js';
+
+interface CacheEntry<T> {
+  readonly answer: Promise<T>;
+  readonly until: number;
+}
+
+export class AnswerCache<T> {
+  readonly #clock: Clock;
+  readonly #ttlMs: number;
+  readonly #capacity: number;
+  /** Entries in insertion order, so the first is evicted first. */
+  readonly #entries = new Map<string, CacheEntry<T>>();
+
+  constructor(clock: Clock, keepMs: number, capacity: number) {
+    this.#clock = clock;
+    this.#ttlMs = keepMs;
+    this.#capacity = capacity;
+  }
+
+  to(key: string, load: () => Promise<T>): Promise<T> {
+    const now = this.#clock.monotonic();
+    const recent = this.#entries.get(key);
+    if (recent !== undefined && now < recent.until) return recent.answer;
+    const answer = load();
+    this.#entries.delete(key);
+    this.#entries.set(key, { answer, until: now + this.#ttlMs });
+    const [oldest = key] = this.#entries.keys();
+    if (this.#entries.size > this.#capacity) this.#entries.delete(oldest);
+    answer.catch(() => this.#entries.delete(key));
+    return answer;
+  }
+}
