@@ -3,10 +3,16 @@
 
 import type { Connection } from '../platform/network/net.js';
 import type { Clock } from '../platform/time/clock.js';
+import {
+  type Argument,
+  CLOSED,
+  type RawReply,
+  ReplyError,
+  RespPipeline,
+} from '../store/resp/pipeline.js';
 import type { Login } from '../store/server/client.js';
 import type { RespServer } from '../store/server/connection/resp-server.js';
 import { OtherShards } from './other-shards.js';
-import { type Argument, CLOSED, type RawReply, ReplyError, RespPipeline } from './resp-pipeline.js';
 
 /** Bulk strings are UTF-8 text. */
 export type DataReply = string | number | null | readonly DataReply[];

@@ -3,11 +3,11 @@
 import { pause } from '../platform/time/deadline.js';
 import { NODE } from '../store/machine/acl/users.js';
 import type { Group } from '../store/replica/group.js';
+import { ReplyError } from '../store/resp/pipeline.js';
 import { ErrorReply } from '../store/resp/reply.js';
 import { InternalWrite } from '../store/server/internal-write.js';
 import type { Server } from '../store/server/server.js';
 import { Shards } from '../store/server/sharding/shards.js';
-import { ReplyError } from './resp-pipeline.js';
 
 /** Polling interval while the replica's staleness is unknown, which lasts at most a second. */
 const RECHECK_MS = 20;

@@ -7,8 +7,8 @@ import { EnqueueLimitedError } from '../client/jobs/jobs.js';
 import { ConfigError } from '../config/problem.js';
 import { RefusedChangeError } from '../mail/admin/refusal.js';
 import { HttpError } from '../platform/http/http.js';
+import { ReplyError } from '../store/resp/pipeline.js';
 import { RefusedError } from '../store/server/sharding/link.js';
-import { ReplyError } from './resp-pipeline.js';
 
 /** HTTP status by error code. The default is 400. */
 const STATUSES: Readonly<Record<string, number>> = {

@@ -1,9 +1,9 @@
 // Runs membership changes as ordinary commands, so that they get the same checks and audit entries.
 
 import { HttpError } from '../platform/http/http.js';
+import { ReplyError } from '../store/resp/pipeline.js';
 import type { DataClient } from './data-client.js';
 import { withHttpAdvice } from './http-errors.js';
-import { ReplyError } from './resp-pipeline.js';
 
 /** Returns the command's reply. A refusal becomes 409, since it depends on the cluster's state. */
 export async function changeMembers(

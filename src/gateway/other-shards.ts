@@ -2,9 +2,15 @@
 // permissions, and shards trust each other, so forwarded commands run as the node.
 
 import { pause } from '../platform/time/deadline.js';
+import {
+  type Argument,
+  CLOSED,
+  type RawReply,
+  ReplyError,
+  RespPipeline,
+} from '../store/resp/pipeline.js';
 import type { Server } from '../store/server/server.js';
 import { Shards } from '../store/server/sharding/shards.js';
-import { type Argument, CLOSED, type RawReply, ReplyError, RespPipeline } from './resp-pipeline.js';
 
 /** During a slot migration, two shards may briefly redirect a command to each other. */
 const REDIRECTS_MAX = 50;

@@ -2,8 +2,8 @@
 
 import { within } from '../../platform/time/deadline.js';
 import type { MemberLocation } from '../../store/machine/sharding/slot-map.js';
+import { RespPipeline } from '../../store/resp/pipeline.js';
 import type { Shards } from '../../store/server/sharding/shards.js';
-import { RespPipeline } from '../resp-pipeline.js';
 
 /** A member that takes longer is reported as unreachable, as in `helios-cli doctor`. */
 export const REPLY_TIMEOUT_MS = 2000;

@@ -7,7 +7,7 @@ import { queueName } from '../../client/jobs/queue-names.js';
 import { HttpError } from '../../platform/http/http.js';
 import { within } from '../../platform/time/deadline.js';
 import { json } from '../../service/response.js';
-import { ReplyError } from '../resp-pipeline.js';
+import { ReplyError } from '../../store/resp/pipeline.js';
 import { type Call, type Route, route } from '../route.js';
 import { queueDistribution, queueSlot, rebalanceStatus } from '../sharding.js';
 

@@ -3,8 +3,8 @@
 import { connect } from 'node:net';
 import { keyCounts, parseInfo } from '../../base/protocol/info-reply.js';
 import { COUNTS_FIELD, COUNTS_KEY, HASH_TAG_END } from '../../base/protocol/queue-rules.js';
-import { type Argument, type RawReply, RespPipeline } from '../../gateway/resp-pipeline.js';
 import { QueueLayout } from '../../mail/queue-layout.js';
+import { type Argument, type RawReply, RespPipeline } from '../../store/resp/pipeline.js';
 import { HOST } from './protocol.js';
 import { MAIL_DATABASE, MAIL_NAMESPACE } from './test-plan.js';
 

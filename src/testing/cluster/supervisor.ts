@@ -12,7 +12,7 @@ import { setTimeout as pause } from 'node:timers/promises';
 import { OperationalError } from '../../base/errors.js';
 import type { ClusterPlan } from '../../cli/cluster-plan.js';
 import { isListening, probeSmtp, probeStore } from '../../cli/probe.js';
-import { ReplyError } from '../../gateway/resp-pipeline.js';
+import { ReplyError } from '../../store/resp/pipeline.js';
 import type { HeliosOptions, MailQuery } from './api.js';
 import { writeOffset } from './clock-offset.js';
 import {

@@ -65,7 +65,7 @@ export const MAY_IMPORT: Readonly<Record<string, string>> = {
   testing: `client/platform client/jobs store/machine store/server/commands/registry store/lua store/resp base
     platform`,
   'testing/cluster': `cli client/jobs/subscribers client/limits/counter-versions
-    gateway/resp-pipeline
+    store/resp/pipeline
     mail/address/domains mail/message/message-head mail/queue-layout base platform`,
 };
 

@@ -1,10 +1,10 @@
 // Watches the mail for which this node got a temporary refusal, because evidence may arrive later.
 // A message that should go to a peer is made due early, which does not advance its retry schedule.
 
+import { BoundedMap } from '../../../base/collections/bounded-map.js';
 import type { Clock } from '../../../platform/time/clock.js';
 import type { DeliveringNode } from '../../queue/destination-status.js';
 import type { Destination } from '../routing/routing.js';
-import { BoundedMap } from './bounded-map.js';
 import { GREYLISTING_MS, type NextStep } from './next-step.js';
 import type { NodeFailure } from './node-health.js';
 import { COMPARABLE_MS } from './track-record.js';

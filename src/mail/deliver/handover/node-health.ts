@@ -5,11 +5,11 @@
 // Where that makes this node sick (standing.ts), it makes no attempts until a probe succeeds.
 // All of this holds for each address of a pool separately (pool-members.ts).
 
+import { BoundedMap } from '../../../base/collections/bounded-map.js';
 import type { Logger } from '../../../observe/logger.js';
 import type { Clock } from '../../../platform/time/clock.js';
 import type { DeliveringNode } from '../../queue/destination-status.js';
 import type { Destination } from '../routing/routing.js';
-import { BoundedMap } from './bounded-map.js';
 import { MEMORY_MS, type NodeStanding, RUN_LENGTH } from './standing.js';
 import { allOf, type Standings } from './track-record.js';
 

@@ -1,6 +1,7 @@
 // Carries out the decisions of next-step.ts, so that a sick node does no more harm than a dead one.
 // Once no peer is left to try, the node handles the message itself, as a single node does.
 
+import { BoundedMap } from '../../../base/collections/bounded-map.js';
 import type { Job } from '../../../client/jobs/job.js';
 import type { Logger } from '../../../observe/logger.js';
 import type { DeliveringNode } from '../../queue/destination-status.js';
@@ -25,7 +26,6 @@ import {
   type NodeHandover,
 } from '../scheduling/scheduler.js';
 import type { SentTo } from '../smtp/answers.js';
-import { BoundedMap } from './bounded-map.js';
 import { DeferredMail, type DeferredMailOptions } from './deferred-mail.js';
 import { type AttemptRecord, type NextStep, nextStep, OWNERSHIP_MS } from './next-step.js';
 import type { DeliveryTarget, NodeFailure, NodeHealth } from './node-health.js';

@@ -1,10 +1,10 @@
 // Keeps this node's standings, and compares them with the outcomes in its peers' heartbeats.
 
+import { BoundedMap } from '../../../base/collections/bounded-map.js';
 import type { Clock } from '../../../platform/time/clock.js';
 import { domainOf } from '../../address/domains.js';
 import type { DeliveringNode } from '../../queue/destination-status.js';
 import { connectionKey, type Destination } from '../routing/routing.js';
-import { BoundedMap } from './bounded-map.js';
 import type { DestinationView } from './next-step.js';
 import { NodeStanding } from './standing.js';
 

@@ -20,9 +20,9 @@ import {
   needsForce,
 } from '../../../../src/base/protocol/error-replies.js';
 import { isTemporary } from '../../../../src/client/calls/store-errors.js';
-import { CLOSED, ReplyError } from '../../../../src/gateway/resp-pipeline.js';
 import { RESP_REFUSAL } from '../../../../src/platform/network/descriptors.js';
 import * as replicaErrors from '../../../../src/store/replica/errors.js';
+import { CLOSED, ReplyError } from '../../../../src/store/resp/pipeline.js';
 import { ErrorReply } from '../../../../src/store/resp/reply.js';
 
 const SCRIPT_ERROR = 'ERR Error running script (call to f_1): @user_script:1: @user_script: 1:';

@@ -1,8 +1,8 @@
 // Pipelines commands over a RESP connection and matches the replies to them in order.
 
 import RedisParser from 'redis-parser';
-import { errorCodeOf } from '../base/protocol/error-replies.js';
-import { encodeCommand } from '../store/resp/request.js';
+import { errorCodeOf } from '../../base/protocol/error-replies.js';
+import { encodeCommand } from './request.js';
 
 export type Argument = string | Buffer | number;
 export type RawReply = Buffer | string | number | null | readonly RawReply[];
