@@ -5,11 +5,14 @@ import { lookAtCluster } from '../client/coordination/cluster.js';
 import { policyPrefix } from '../client/coordination/refusals.js';
 import type { ClusterNode } from '../client/coordination/view.js';
 import type { JobStore } from '../client/jobs/store.js';
+import {
+  differingSettingFindings,
+  sharedSettingFindings,
+} from '../mail/diagnostics/setting-findings.js';
 import { proxyReportPrefix } from '../mail/status/proxy-reports.js';
 import type { StoreView } from './cluster-view.js';
 import { DEPLOY, editAndDeploy } from './deployed-advice.js';
 import type { Finding } from './findings.js';
-import { differingSettingFindings, sharedSettingFindings } from './setting-findings.js';
 
 const DEPLOY_AGAIN = `Run ${DEPLOY}, which reloads or restarts one node at a time.`;
 

@@ -5,22 +5,22 @@
 // in base/protocol/info-names.ts.
 
 import type { JobStore } from '../client/jobs/store.js';
+import { backlogFindings } from '../mail/diagnostics/backlog-findings.js';
+import { listFindings } from '../mail/diagnostics/list-findings.js';
+import { loginFindings } from '../mail/diagnostics/login-findings.js';
+import { mailFindings, pauseFindings, policyFindings } from '../mail/diagnostics/mail-findings.js';
+import { queueSizeFindings } from '../mail/diagnostics/queue-size-findings.js';
+import { waitingFindings } from '../mail/diagnostics/waiting-findings.js';
 import { restrictedDestinations } from '../mail/queue/destination-status.js';
-import { backlogFindings } from './backlog-findings.js';
 import { backupFindings } from './backup-findings.js';
 import { certificateFindings } from './certificate-findings.js';
 import type { StoreView } from './cluster-view.js';
 import { mailConfigFindings, storeConfigFindings } from './config-findings.js';
 import { withFittingAdvice } from './deployed-advice.js';
 import { type Finding, findingsIn } from './findings.js';
-import { listFindings } from './list-findings.js';
-import { loginFindings } from './login-findings.js';
-import { mailFindings, pauseFindings, policyFindings } from './mail-findings.js';
 import { placementFindings } from './placement-findings.js';
-import { queueSizeFindings } from './queue-size-findings.js';
 import { recoveryFindings } from './recovery-findings.js';
 import { scriptFindings } from './script-findings.js';
-import { waitingFindings } from './waiting-findings.js';
 
 /** Findings that need more input than the members' INFO. */
 interface OtherFindings {

@@ -2,7 +2,7 @@
 
 import type { Redis } from 'ioredis';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from 'vitest';
-import { queueSizeFindings } from '../../../src/diagnostics/queue-size-findings.js';
+import { queueSizeFindings } from '../../../src/mail/diagnostics/queue-size-findings.js';
 import type { SmtpNode } from '../../../src/mail/node/node.js';
 import { QueueControl } from '../../../src/mail/queue/queue-control.js';
 import { queueSize } from '../../../src/mail/queue/queue-size.js';

@@ -1,10 +1,10 @@
 // One bad node, sender or destination must not hold up other mail.
 
 import { describe, expect, it, onTestFinished } from 'vitest';
-import { pauseFindings } from '../../../src/diagnostics/mail-findings.js';
 import { Routing } from '../../../src/mail/deliver/routing/routing.js';
 import { PauseScopes } from '../../../src/mail/deliver/scheduling/scopes.js';
 import { SlotStore } from '../../../src/mail/deliver/scheduling/slot-store.js';
+import { pauseFindings } from '../../../src/mail/diagnostics/mail-findings.js';
 import { systemClock } from '../../../src/platform/time/clock.js';
 import { mailConfigOf } from '../../harness/settings.js';
 import { eventually } from '../../harness/waiting.js';

@@ -3,7 +3,7 @@
 import { buffer } from 'node:stream/consumers';
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { splitAdvice } from '../../../src/base/reports/advice-commands.js';
-import { mailFindings } from '../../../src/diagnostics/mail-findings.js';
+import { mailFindings } from '../../../src/mail/diagnostics/mail-findings.js';
 import { KeptRoom } from '../../../src/mail/queue/kept-room.js';
 import { readLoginStats } from '../../../src/mail/queue/login-counts.js';
 import { silentLogger } from '../../../src/observe/logger.js';

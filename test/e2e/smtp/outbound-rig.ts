@@ -4,7 +4,7 @@ import type { ChildProcess } from 'node:child_process';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, beforeEach, expect, onTestFinished } from 'vitest';
-import { mailFindings } from '../../../src/diagnostics/mail-findings.js';
+import { mailFindings } from '../../../src/mail/diagnostics/mail-findings.js';
 import type { SmtpNode } from '../../../src/mail/node/node.js';
 import { QueueControl } from '../../../src/mail/queue/queue-control.js';
 import { systemClock } from '../../../src/platform/time/clock.js';

@@ -4,7 +4,7 @@ import { Redis } from 'ioredis';
 import { afterAll, afterEach, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { RedisJobStore } from '../../../src/client/jobs/store.js';
 import { LimitSteps } from '../../../src/client/limits/limit-steps.js';
-import { policyFindings } from '../../../src/diagnostics/mail-findings.js';
+import { policyFindings } from '../../../src/mail/diagnostics/mail-findings.js';
 import { PolicyServer } from '../../../src/mail/policy/policy-server.js';
 import { systemClock } from '../../../src/platform/time/clock.js';
 import type { Daemon } from '../../harness/daemon.js';

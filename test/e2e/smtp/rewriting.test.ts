@@ -1,7 +1,7 @@
 // Who gets submitted mail and its bounces, and with which header.
 
 import { describe, expect, it } from 'vitest';
-import { mailFindings } from '../../../src/diagnostics/mail-findings.js';
+import { mailFindings } from '../../../src/mail/diagnostics/mail-findings.js';
 import { postfixLines } from '../../../src/mail/telemetry/mail-log-lines.js';
 import type { Daemon } from '../../harness/daemon.js';
 import { eventually } from '../../harness/waiting.js';

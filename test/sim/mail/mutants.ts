@@ -870,7 +870,7 @@ const SETTING_FAULTS: readonly MailMutant[] = [
   },
   {
     name: 'accepting-node-must-have-the-routes',
-    file: 'diagnostics/setting-findings.ts',
+    file: 'mail/diagnostics/setting-findings.ts',
     from: 'facts.delivers === true',
     to: 'facts',
     scenario: 'missed reload',

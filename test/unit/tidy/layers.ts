@@ -45,17 +45,18 @@ export const MAY_IMPORT: Readonly<Record<string, string>> = {
     client/jobs/node-redis-store client/limits`,
   'client/connection': 'base platform observe client/calls client/jobs/store client/jobs/lua',
   mail: MAIL,
+  'mail/diagnostics': `mail diagnostics ${MAIL}`,
   'mail/node': `mail ${MAIL}`,
   'mail/proxy': `mail mail/node ${MAIL}`,
   'mail/policy': `mail mail/node ${MAIL}`,
-  diagnostics: 'mail client/coordination client/jobs base platform',
+  diagnostics: 'mail mail/diagnostics client/coordination client/jobs base platform',
   gateway: `client/calls client/coordination client/jobs store/server store/keyspace store/machine/audit-log
     store/machine/acl/users store/resp store/replica/group store/metrics store/settings
     mail/queue/login-counts
     mail/queue/backlog mail/queue/queue-api mail/queue/queue-control mail/queue/queue-scan
     mail/history/history-api mail/history/query mail/lists/summaries mail/lists/followers
     mail/admin/ mail/limits/override-store mail/lists/suppression-store mail/address/login-scope diagnostics
-    mail/address/suppression-entry mail/limits/usage service ${SHARED}`,
+    mail/address/suppression-entry mail/limits/usage mail/diagnostics service ${SHARED}`,
   // Only types, which a browser does not load.
   dashboard: `base/reports/ base/protocol/internal-names base/text/quantities
     base/protocol/sealed-request gateway/api-types mail/history/history-types
@@ -88,6 +89,7 @@ const EXCEPTIONS: Readonly<Record<string, string>> = {
   'deploy/host-data': 'store/storage/restore-mark',
   // Reads which cluster a data directory belongs to, and its last write.
   'deploy/data-summary': 'store/storage',
+  'mail/diagnostics/queue-figures': 'gateway/diagnosis/diagnosis-types',
   // Reads the data of other servers.
   'cli/import/': 'store/platform store/storage store/keyspace store/commands store/resp',
 };
@@ -160,6 +162,7 @@ const MAIL_PARTS = [
   /^receive\/adapter\//,
   /^api\//,
   /^status\//,
+  /^diagnostics\//,
   /^node\//,
   /^(?:proxy\/|policy\/|(?:exports|shared-mail)\.ts)/,
 ];

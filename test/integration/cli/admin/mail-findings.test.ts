@@ -2,8 +2,8 @@
 
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { JobQueue } from '../../../../src/client/jobs/jobs.js';
-import { backlogFindings } from '../../../../src/diagnostics/backlog-findings.js';
-import { mailFindings } from '../../../../src/diagnostics/mail-findings.js';
+import { backlogFindings } from '../../../../src/mail/diagnostics/backlog-findings.js';
+import { mailFindings } from '../../../../src/mail/diagnostics/mail-findings.js';
 import { readBacklog } from '../../../../src/mail/queue/backlog.js';
 import { CensusTaker } from '../../../../src/mail/queue/census.js';
 import { readOverview } from '../../../../src/mail/queue/destination-overview.js';

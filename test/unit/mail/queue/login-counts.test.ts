@@ -1,7 +1,7 @@
 // The counters by login and day, and what `doctor` concludes from them.
 
 import { describe, expect, it, vi } from 'vitest';
-import { loginFindings } from '../../../../src/diagnostics/login-findings.js';
+import { loginFindings } from '../../../../src/mail/diagnostics/login-findings.js';
 import {
   deleteLoginCounts,
   LoginCounter,

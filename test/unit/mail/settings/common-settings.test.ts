@@ -2,7 +2,7 @@
 
 import { expect, it } from 'vitest';
 import type { ClusterNode } from '../../../../src/client/coordination/view.js';
-import { differingSettingFindings } from '../../../../src/diagnostics/setting-findings.js';
+import { differingSettingFindings } from '../../../../src/mail/diagnostics/setting-findings.js';
 import { commonSettingDigests } from '../../../../src/mail/settings/common-settings.js';
 import { mailConfigOf } from '../../../harness/settings.js';
 

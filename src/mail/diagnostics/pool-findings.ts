@@ -1,13 +1,13 @@
 // What `doctor` finds about pools of source addresses.
 
-import { escapeControls } from '../base/text/visible-text.js';
-import type { ClusterNode } from '../client/coordination/view.js';
-import { clockOf, type JobStore, nullIfDenied } from '../client/jobs/store.js';
-import { mayMatchLogin } from '../mail/admin/known-logins.js';
-import { sendingNodes } from '../mail/lists/sending-nodes.js';
-import type { PoolFacts } from '../mail/queue/destination-status.js';
-import { QueueLayout } from '../mail/queue-layout.js';
-import type { Finding } from './findings.js';
+import { escapeControls } from '../../base/text/visible-text.js';
+import type { ClusterNode } from '../../client/coordination/view.js';
+import { clockOf, type JobStore, nullIfDenied } from '../../client/jobs/store.js';
+import type { Finding } from '../../diagnostics/findings.js';
+import { mayMatchLogin } from '../admin/known-logins.js';
+import { sendingNodes } from '../lists/sending-nodes.js';
+import type { PoolFacts } from '../queue/destination-status.js';
+import { QueueLayout } from '../queue-layout.js';
 
 export function poolFindings(nodes: readonly ClusterNode[]): Finding[] {
   /** By pool and address: whether a node that delivers has it. */

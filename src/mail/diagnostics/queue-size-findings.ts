@@ -1,9 +1,9 @@
 // A mail queue that is full or nearly full, for `doctor`. Mail nodes report its size in heartbeats.
 
-import { bytesText } from '../base/text/quantities.js';
-import { lookAtCluster } from '../client/coordination/cluster.js';
-import type { JobStore } from '../client/jobs/store.js';
-import type { Finding } from './findings.js';
+import { bytesText } from '../../base/text/quantities.js';
+import { lookAtCluster } from '../../client/coordination/cluster.js';
+import type { JobStore } from '../../client/jobs/store.js';
+import type { Finding } from '../../diagnostics/findings.js';
 
 const WARNING_RATIO = 0.8;
 const FULL_QUEUE_ADVICE =

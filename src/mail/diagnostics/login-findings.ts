@@ -1,11 +1,11 @@
 // `doctor` checks for logins whose complaints or bounces endanger the reputation of all senders.
 
-import { concurrencyLimit } from '../base/async/concurrency-limit.js';
-import { countText, pluralize } from '../base/text/quantities.js';
-import type { JobStore } from '../client/jobs/store.js';
-import { JUDGED_DAYS, readLoginStats, readProviderCounts } from '../mail/queue/login-counts.js';
-import type { LoginStats } from '../mail/queue/mail-entry.js';
-import type { Finding } from './findings.js';
+import { concurrencyLimit } from '../../base/async/concurrency-limit.js';
+import { countText, pluralize } from '../../base/text/quantities.js';
+import type { JobStore } from '../../client/jobs/store.js';
+import type { Finding } from '../../diagnostics/findings.js';
+import { JUDGED_DAYS, readLoginStats, readProviderCounts } from '../queue/login-counts.js';
+import type { LoginStats } from '../queue/mail-entry.js';
 
 const LOGINS_NAMED = 5;
 const CONCURRENT_LOGINS = 16;

@@ -1,21 +1,21 @@
 // `doctor` checks for failed mail nodes, and for queued mail that no node is delivering.
 
-import { formatDuration, pluralize } from '../base/text/quantities.js';
-import { lookAtCluster } from '../client/coordination/cluster.js';
-import { policyPrefix } from '../client/coordination/refusals.js';
-import type { ClusterNode } from '../client/coordination/view.js';
-import { clockOf, type JobStore } from '../client/jobs/store.js';
-import { OPEN_RELAY, OPEN_RELAY_ADVICE } from '../mail/access/relay-policy.js';
-import { BROKEN_RESOLVER } from '../mail/deliver/dns/resolver-health.js';
-import { NODE_FAULT, ROUTE_FAULT } from '../mail/deliver/handover/node-health.js';
-import { WEBHOOK_PROBLEM } from '../mail/history/webhook-sender.js';
-import { LIMITS_DENIED, LIMITS_DENIED_ADVICE } from '../mail/limits/limits.js';
-import { LIST_PROBLEM, UNREADABLE_RECORDS, VANISHED_RECORDS } from '../mail/lists/followers.js';
-import { messageStats } from '../mail/queue/backlog.js';
-import { KeptMail } from '../mail/queue/kept-mail.js';
-import type { DestinationStatus } from '../mail/queue/mail-entry.js';
-import { editAndDeploy, restartOrReplace } from './deployed-advice.js';
-import type { Finding } from './findings.js';
+import { formatDuration, pluralize } from '../../base/text/quantities.js';
+import { lookAtCluster } from '../../client/coordination/cluster.js';
+import { policyPrefix } from '../../client/coordination/refusals.js';
+import type { ClusterNode } from '../../client/coordination/view.js';
+import { clockOf, type JobStore } from '../../client/jobs/store.js';
+import { editAndDeploy, restartOrReplace } from '../../diagnostics/deployed-advice.js';
+import type { Finding } from '../../diagnostics/findings.js';
+import { OPEN_RELAY, OPEN_RELAY_ADVICE } from '../access/relay-policy.js';
+import { BROKEN_RESOLVER } from '../deliver/dns/resolver-health.js';
+import { NODE_FAULT, ROUTE_FAULT } from '../deliver/handover/node-health.js';
+import { WEBHOOK_PROBLEM } from '../history/webhook-sender.js';
+import { LIMITS_DENIED, LIMITS_DENIED_ADVICE } from '../limits/limits.js';
+import { LIST_PROBLEM, UNREADABLE_RECORDS, VANISHED_RECORDS } from '../lists/followers.js';
+import { messageStats } from '../queue/backlog.js';
+import { KeptMail } from '../queue/kept-mail.js';
+import type { DestinationStatus } from '../queue/mail-entry.js';
 import { poolFindings, undefinedPoolFindings, unknownLoginFindings } from './pool-findings.js';
 
 const FILE_ADVICE = 'Fix the configured file, then send SIGHUP to the node.';

@@ -1,14 +1,14 @@
 // `doctor` checks of the shared logins, domains and suppressions: lost lists, and mail nodes that
 // do not follow them.
 
-import { isWrongTypeError } from '../base/protocol/error-replies.js';
-import { lookAtCluster } from '../client/coordination/cluster.js';
-import type { ClusterNode } from '../client/coordination/view.js';
-import type { JobStore } from '../client/jobs/store.js';
-import { listKeys } from '../mail/list-keys.js';
-import { describeLoss, FLUSH_ADVICE, FlushMarkers } from '../mail/lists/flush-markers.js';
-import { checksSuppressions, listFactsOf, secretIdsOf } from '../mail/lists/followers.js';
-import type { Finding } from './findings.js';
+import { isWrongTypeError } from '../../base/protocol/error-replies.js';
+import { lookAtCluster } from '../../client/coordination/cluster.js';
+import type { ClusterNode } from '../../client/coordination/view.js';
+import type { JobStore } from '../../client/jobs/store.js';
+import type { Finding } from '../../diagnostics/findings.js';
+import { listKeys } from '../list-keys.js';
+import { describeLoss, FLUSH_ADVICE, FlushMarkers } from '../lists/flush-markers.js';
+import { checksSuppressions, listFactsOf, secretIdsOf } from '../lists/followers.js';
 
 const NAMES_SHOWN = 5;
 

@@ -1,22 +1,22 @@
 // `doctor` checks for waiting mail that will expire unless the operator acts: behind a warm-up
 // budget, behind a rate, or for a destination that blocks our address.
 
-import { QUOTED_REPLY } from '../base/reports/advice-commands.js';
-import { countText, formatDuration, pluralize } from '../base/text/quantities.js';
-import { escapeControls } from '../base/text/visible-text.js';
-import { lookAtCluster } from '../client/coordination/cluster.js';
-import { clockOf, type JobStore } from '../client/jobs/store.js';
-import { QueueCensus } from '../mail/queue/census.js';
-import { blockOf } from '../mail/queue/destination-status.js';
+import { QUOTED_REPLY } from '../../base/reports/advice-commands.js';
+import { countText, formatDuration, pluralize } from '../../base/text/quantities.js';
+import { escapeControls } from '../../base/text/visible-text.js';
+import { lookAtCluster } from '../../client/coordination/cluster.js';
+import { clockOf, type JobStore } from '../../client/jobs/store.js';
+import type { Finding } from '../../diagnostics/findings.js';
+import { QueueCensus } from '../queue/census.js';
+import { blockOf } from '../queue/destination-status.js';
 import {
   type BudgetForecast,
   type ExpiryForecast,
   ExpiryForecaster,
   type RateForecast,
-} from '../mail/queue/expiry-forecast.js';
-import type { DestinationStatus } from '../mail/queue/mail-entry.js';
-import { OUTAGE_MESSAGES } from '../mail/queue/stalled-mail.js';
-import type { Finding } from './findings.js';
+} from '../queue/expiry-forecast.js';
+import type { DestinationStatus } from '../queue/mail-entry.js';
+import { OUTAGE_MESSAGES } from '../queue/stalled-mail.js';
 
 /** Of each kind, the worst first. */
 const FINDINGS_MAX = 3;

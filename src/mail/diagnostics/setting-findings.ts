@@ -1,12 +1,12 @@
 // The `doctor` checks for mail nodes that do not follow the shared settings, or differ in a setting
 // which must be equal. mail/settings/common-settings.ts lists those settings.
 
-import type { ClusterNode } from '../client/coordination/view.js';
-import type { JobStore } from '../client/jobs/store.js';
-import { followerStatuses } from '../mail/admin/settings.js';
-import { SUBMISSION_SETTINGS } from '../mail/settings/common-settings.js';
-import { editAndDeploy } from './deployed-advice.js';
-import type { Finding } from './findings.js';
+import type { ClusterNode } from '../../client/coordination/view.js';
+import type { JobStore } from '../../client/jobs/store.js';
+import { editAndDeploy } from '../../diagnostics/deployed-advice.js';
+import type { Finding } from '../../diagnostics/findings.js';
+import { followerStatuses } from '../admin/settings.js';
+import { SUBMISSION_SETTINGS } from '../settings/common-settings.js';
 
 const IGNORING_ADVICE = 'Give it this release and lists.secret. Until then, its own file applies.';
 const BEHIND_ADVICE =

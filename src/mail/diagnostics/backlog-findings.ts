@@ -1,15 +1,15 @@
 // `doctor` checks for mail that does not leave, whatever the cause. These are only warnings,
 // because many mistyped addresses in a row look like an outage.
 
-import { QUOTED_REPLY } from '../base/reports/advice-commands.js';
-import { formatDuration, pluralize } from '../base/text/quantities.js';
-import { escapeControls } from '../base/text/visible-text.js';
-import type { JobStore } from '../client/jobs/store.js';
-import { readBacklog, readRejecting } from '../mail/queue/backlog.js';
-import type { MessageTally } from '../mail/queue/queued-messages.js';
-import { REJECTED_MESSAGES } from '../mail/queue/refusal-runs.js';
-import { OUTAGE_MESSAGES } from '../mail/queue/stalled-mail.js';
-import type { Finding } from './findings.js';
+import { QUOTED_REPLY } from '../../base/reports/advice-commands.js';
+import { formatDuration, pluralize } from '../../base/text/quantities.js';
+import { escapeControls } from '../../base/text/visible-text.js';
+import type { JobStore } from '../../client/jobs/store.js';
+import type { Finding } from '../../diagnostics/findings.js';
+import { readBacklog, readRejecting } from '../queue/backlog.js';
+import type { MessageTally } from '../queue/queued-messages.js';
+import { REJECTED_MESSAGES } from '../queue/refusal-runs.js';
+import { OUTAGE_MESSAGES } from '../queue/stalled-mail.js';
 
 const OLD_ADVICE =
   'A few such messages are normal: mistyped domains and full mailboxes are retried until ' +
