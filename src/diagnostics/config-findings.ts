@@ -1,15 +1,6 @@
 // `doctor` checks for failed reloads, settings that are not in effect, and stale lists of hosts.
 
 import { type ConfigStatus, parseConfigStatus } from '../base/reports/config-status.js';
-import { lookAtCluster } from '../client/coordination/cluster.js';
-import { policyPrefix } from '../client/coordination/refusals.js';
-import type { ClusterNode } from '../client/coordination/view.js';
-import type { JobStore } from '../client/jobs/store.js';
-import {
-  differingSettingFindings,
-  sharedSettingFindings,
-} from '../mail/diagnostics/setting-findings.js';
-import { proxyReportPrefix } from '../mail/status/proxy-reports.js';
 import type { StoreView } from './cluster-view.js';
 import { DEPLOY, editAndDeploy } from './deployed-advice.js';
 import type { Finding } from './findings.js';
@@ -19,35 +10,8 @@ const DEPLOY_AGAIN = `Run ${DEPLOY}, which reloads or restarts one node at a tim
 export function storeConfigFindings({ members }: StoreView): Finding[] {
   return members.flatMap(({ id, info }) => {
     const status = parseConfigStatus((name) => info?.get(name));
-    return findingsOf(status).map((finding) => ({ ...finding, member: id }));
+    return configStatusFindings(status).map((finding) => ({ ...finding, member: id }));
   });
-}
-
-export async function mailConfigFindings(store: JobStore, namespace: string): Promise<Finding[]> {
-  const prefixes = [namespace, policyPrefix(namespace), proxyReportPrefix(namespace)];
-  const [smtp = [], policy = [], proxy = []] = await Promise.all(
-    prefixes.map(async (prefix) => (await lookAtCluster(store, prefix)).nodes),
-  );
-  const check = (program: string, nodes: readonly ClusterNode[]): Finding[] =>
-    nodes
-      .filter(({ isRunning }) => isRunning)
-      .flatMap(({ id, facts }) =>
-        [
-          ...findingsOf(parseConfigStatus((name) => facts[name])),
-          ...staleHostFindings('store.url', facts.stale_store_hosts),
-        ].map((finding) => ({
-          ...finding,
-          member: '',
-          what: `${program} ${id}: ${finding.what}`,
-        })),
-      );
-  return [
-    ...check('SMTP node', smtp),
-    ...(await sharedSettingFindings(store, namespace)),
-    ...differingSettingFindings(smtp),
-    ...check('helios-policy at', policy),
-    ...check('helios-proxy at', proxy),
-  ];
 }
 
 export function staleHostFindings(list: string, hosts: unknown): Finding[] {
@@ -63,7 +27,7 @@ export function staleHostFindings(list: string, hosts: unknown): Finding[] {
   ];
 }
 
-function findingsOf(status: ConfigStatus): Omit<Finding, 'member'>[] {
+export function configStatusFindings(status: ConfigStatus): Omit<Finding, 'member'>[] {
   const findings: Omit<Finding, 'member'>[] = [];
   const warn = (
     names: readonly string[],

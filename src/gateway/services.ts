@@ -1,5 +1,6 @@
 // The services that route handlers share.
 
+import type { ProductChecks } from '../diagnostics/diagnose.js';
 import type { Logger } from '../observe/logger.js';
 import type { Entropy } from '../platform/crypto/entropy.js';
 import { Metrics } from '../store/metrics/metrics.js';
@@ -27,6 +28,7 @@ export interface ServicesOptions {
   readonly logger: Logger;
   /** Reloads this node's configuration. Throws ConfigError. */
   readonly reload: () => ReloadReport;
+  readonly checks: readonly ProductChecks[];
 }
 
 export type Services = Readonly<ReturnType<typeof createServices>>;
@@ -38,6 +40,7 @@ export function createServices({
   entropy,
   logger,
   reload,
+  checks,
 }: ServicesOptions) {
   const tokens = new Tokens(server, signer, entropy);
   const authentication = new Authentication(server, tokens, entropy);
@@ -56,7 +59,7 @@ export function createServices({
       version: () => server.group.machine.slots.shardIds.join(),
     }),
     history: new CachedValue(server.clock, () => clusterHistory(server)),
-    doctor: new Doctor(server),
+    doctor: new Doctor(server, checks),
     queues: new JobQueues(server, logger),
     mail: new MailQueues(server),
     metrics: new Metrics(server),

@@ -2,9 +2,10 @@
 
 import { hasErrorCode } from '../../base/protocol/error-replies.js';
 import type { StoreView } from '../../diagnostics/cluster-view.js';
-import { diagnose, mailServiceFindings } from '../../diagnostics/diagnose.js';
+import { diagnose } from '../../diagnostics/diagnose.js';
 import type { Finding } from '../../diagnostics/findings.js';
 import { type ShardReport, slotFindings } from '../../diagnostics/slot-findings.js';
+import { MAIL_CHECKS } from '../../mail/diagnostics/checks.js';
 import { systemClock } from '../../platform/time/clock.js';
 import type { CliSession } from './session.js';
 import { shardSyncFindings } from './shards/shard-sync.js';
@@ -24,10 +25,10 @@ export async function allFindings(
   namespace: string | null,
 ): Promise<Finding[]> {
   return diagnose(view, {
-    mail:
+    products:
       namespace === null
         ? []
-        : await mailServiceFindings(() => session.store(), view, namespace, session.db),
+        : await MAIL_CHECKS.findings(() => session.store(), view, namespace, session.db),
     slots: namespace === null ? [] : await checkSlots(session),
     shardStatus: await shardSyncFindings(session, view),
   });

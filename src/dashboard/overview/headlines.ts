@@ -1,6 +1,7 @@
 // The figures at the top of the overview. Each shows the worst shard or member.
 
-import type { DiagnosedShard, MailQueueFigures } from '../../gateway/diagnosis/diagnosis-types.js';
+import type { DiagnosedShard } from '../../gateway/diagnosis/diagnosis-types.js';
+import type { MailQueueFigures } from '../../mail/queue/mail-entry.js';
 import { bytes, count, duration, pluralize, shortId, type Tone } from '../format.js';
 
 export interface Headline {

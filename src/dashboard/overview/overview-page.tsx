@@ -2,6 +2,7 @@
 
 import type { Overview } from '../../gateway/api-types.js';
 import type { ClusterDiagnosis } from '../../gateway/diagnosis/diagnosis-types.js';
+import type { MailQueueFigures } from '../../mail/queue/mail-entry.js';
 import { Advice } from '../components/advice.js';
 import { Card, Empty, Loaded } from '../components/card.js';
 import { Icon } from '../components/icon.js';
@@ -21,7 +22,7 @@ export function OverviewPage() {
     <>
       {overview?.cluster.health === 'no_quorum' && <MinorityNotice overview={overview} />}
       <Loaded from={session.diagnosis}>
-        {({ shards, mail }) => (
+        {({ shards, mail }: Diagnosis) => (
           <>
             <Headlines shards={shards} mail={mail} />
             <div class="columns">
@@ -52,7 +53,9 @@ function MinorityNotice({ overview: { answered_by: self } }: { overview: Overvie
   );
 }
 
-function Headlines({ shards, mail }: Pick<ClusterDiagnosis, 'shards' | 'mail'>) {
+type Diagnosis = ClusterDiagnosis & { readonly mail?: MailQueueFigures | null | undefined };
+
+function Headlines({ shards, mail }: Pick<Diagnosis, 'shards' | 'mail'>) {
   const headlines = [...headlinesOf(shards), ...(mail ? [mailHeadline(mail)] : [])];
   return (
     <div class="headlines">

@@ -53,23 +53,10 @@ export interface DiagnosedShard {
   readonly findings: readonly ApiFinding[];
 }
 
-export interface MailQueueFigures {
-  /** All queued messages, including the deferred and held ones. */
-  readonly messages: number;
-  readonly deferred: number;
-  readonly held: number;
-  /** Those that have waited for over an hour, without held mail. */
-  readonly old: number;
-  readonly nodes: number;
-  /** The mail nodes that are in service. */
-  readonly active_nodes: number;
-}
-
+/** Each product adds a field with its figures, as ProductChecks describes. */
 export interface ClusterDiagnosis {
-  /** The shard of the answering node comes first, and has the findings about mail and slots. */
+  /** The shard of the answering node comes first, with the findings about products and slots. */
   readonly shards: readonly DiagnosedShard[];
-  /** Null without mail, or if the queue cannot be read. */
-  readonly mail: MailQueueFigures | null;
   /** The time since the members were asked. */
   readonly age_ms: number;
 }

@@ -1,5 +1,5 @@
-// Runs doctor's checks on a node. All callers share one cached poll of the members. The mail checks
-// read keys, so they run as the caller.
+// Runs doctor's checks on a node. All callers share one cached poll of the members. The checks of
+// the products read keys, so they run as the caller.
 
 import type { InfoName } from '../../base/protocol/info-names.js';
 import type { JobStore } from '../../client/jobs/store.js';
@@ -9,11 +9,10 @@ import {
   type MemberView,
   numberIn,
 } from '../../diagnostics/cluster-view.js';
-import { diagnose, mailServiceFindings } from '../../diagnostics/diagnose.js';
+import { diagnose, type ProductChecks } from '../../diagnostics/diagnose.js';
 import { failureTolerance, isReplicating } from '../../diagnostics/failures.js';
 import type { Finding } from '../../diagnostics/findings.js';
 import { stateOf } from '../../diagnostics/member-views.js';
-import { mailQueueFigures } from '../../mail/diagnostics/queue-figures.js';
 import { within } from '../../platform/time/deadline.js';
 import type { User } from '../../store/machine/acl/users.js';
 import type { RespServer } from '../../store/server/connection/resp-server.js';
@@ -31,12 +30,14 @@ const MEMBERS_TTL_MS_MAX = 2000;
 
 export class Doctor {
   readonly #server: RespServer;
+  readonly #products: readonly ProductChecks[];
   readonly #client: InternalClient;
   readonly #cluster: CachedValue<PolledCluster>;
   readonly #slotFindings: CachedValue<readonly Finding[]>;
 
-  constructor(server: RespServer) {
+  constructor(server: RespServer, products: readonly ProductChecks[]) {
     this.#server = server;
+    this.#products = products;
     this.#client = new InternalClient(server);
     const askSelf: AskMember = (...words) => this.#client.call(...words).then(replyTexts);
     this.#cluster = new CachedValue(server.clock, () => pollCluster(server, askSelf), {
@@ -61,10 +62,16 @@ export class Doctor {
       command: (...words) => within(this.#server.clock, store.command(...words), REPLY_TIMEOUT_MS),
     };
     const { view } = shards[0]!;
-    const [mail, queue] = await Promise.all([
-      mailServiceFindings(async () => bounded, view, namespace),
-      view.leader === '' ? null : mailQueueFigures(bounded, namespace),
-    ]);
+    const reports = await Promise.all(
+      this.#products.map(async (product) => {
+        const [findings, figures] = await Promise.all([
+          product.findings(async () => bounded, view, namespace),
+          view.leader === '' ? null : product.figures(bounded, namespace),
+        ]);
+        return { name: product.name, findings, figures };
+      }),
+    );
+    const products = reports.flatMap(({ findings }) => findings);
     // The same permissions as in helios-cli.
     const ifAllowed = (command: string, findings: readonly Finding[]): readonly Finding[] =>
       mayRun(this.#server, user, command) ? findings : withoutDetails(findings, command);
@@ -72,14 +79,14 @@ export class Doctor {
     return {
       shards: shards.map((shard, at) => {
         const shardStatus = ifAllowed('groups|status', shard.shardStatus);
-        const others = at === 0 ? { mail, slots, shardStatus } : { shardStatus };
+        const others = at === 0 ? { products, slots, shardStatus } : { shardStatus };
         const isReachable = shard.view.members.some(({ info }) => info !== null);
         return describeShard(
           shard,
           isReachable ? diagnose(shard.view, others) : [unavailable(shard)],
         );
       }),
-      mail: queue,
+      ...Object.fromEntries(reports.map(({ name, figures }) => [name, figures])),
       age_ms: Math.round(this.#server.clock.monotonic() - askedAt),
     };
   }

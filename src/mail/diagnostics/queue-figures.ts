@@ -2,8 +2,8 @@
 
 import { lookAtCluster } from '../../client/coordination/cluster.js';
 import type { JobStore } from '../../client/jobs/store.js';
-import type { MailQueueFigures } from '../../gateway/diagnosis/diagnosis-types.js';
 import { messageStats, readBacklog } from '../queue/backlog.js';
+import type { MailQueueFigures } from '../queue/mail-entry.js';
 
 /** Null without mail nodes and mail. Also null after an error, which the mail checks report. */
 export async function mailQueueFigures(

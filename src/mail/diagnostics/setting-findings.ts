@@ -1,12 +1,17 @@
-// The `doctor` checks for mail nodes that do not follow the shared settings, or differ in a setting
-// which must be equal. mail/settings/common-settings.ts lists those settings.
+// `doctor` checks of the mail programs' configuration: failed reloads, and nodes that do not follow
+// the shared settings, or differ in a setting which must be equal (settings/common-settings.ts).
 
+import { parseConfigStatus } from '../../base/reports/config-status.js';
+import { lookAtCluster } from '../../client/coordination/cluster.js';
+import { policyPrefix } from '../../client/coordination/refusals.js';
 import type { ClusterNode } from '../../client/coordination/view.js';
 import type { JobStore } from '../../client/jobs/store.js';
+import { configStatusFindings, staleHostFindings } from '../../diagnostics/config-findings.js';
 import { editAndDeploy } from '../../diagnostics/deployed-advice.js';
 import type { Finding } from '../../diagnostics/findings.js';
 import { followerStatuses } from '../admin/settings.js';
 import { SUBMISSION_SETTINGS } from '../settings/common-settings.js';
+import { proxyReportPrefix } from '../status/proxy-reports.js';
 
 const IGNORING_ADVICE = 'Give it this release and lists.secret. Until then, its own file applies.';
 const BEHIND_ADVICE =
@@ -18,10 +23,34 @@ interface SettingDifference {
   readonly sides: string;
 }
 
-export async function sharedSettingFindings(
-  store: JobStore,
-  namespace: string,
-): Promise<Finding[]> {
+export async function mailConfigFindings(store: JobStore, namespace: string): Promise<Finding[]> {
+  const prefixes = [namespace, policyPrefix(namespace), proxyReportPrefix(namespace)];
+  const [smtp = [], policy = [], proxy = []] = await Promise.all(
+    prefixes.map(async (prefix) => (await lookAtCluster(store, prefix)).nodes),
+  );
+  const check = (program: string, nodes: readonly ClusterNode[]): Finding[] =>
+    nodes
+      .filter(({ isRunning }) => isRunning)
+      .flatMap(({ id, facts }) =>
+        [
+          ...configStatusFindings(parseConfigStatus((name) => facts[name])),
+          ...staleHostFindings('store.url', facts.stale_store_hosts),
+        ].map((finding) => ({
+          ...finding,
+          member: '',
+          what: `${program} ${id}: ${finding.what}`,
+        })),
+      );
+  return [
+    ...check('SMTP node', smtp),
+    ...(await sharedSettingFindings(store, namespace)),
+    ...differingSettingFindings(smtp),
+    ...check('helios-policy at', policy),
+    ...check('helios-proxy at', proxy),
+  ];
+}
+
+async function sharedSettingFindings(store: JobStore, namespace: string): Promise<Finding[]> {
   return (await followerStatuses(store, namespace))
     .filter(({ state }) => state !== 'follows')
     .map(({ name, state, detail }) => ({

@@ -183,3 +183,16 @@ export interface DomainSummary {
   /** Younger than 5, 10, 20, 40, 80, 160, 320, 640 and 1280 minutes, and the rest. */
   readonly ages: readonly number[];
 }
+
+/** The field `mail` of /v1/diagnosis. It is null without mail, or if the queue cannot be read. */
+export interface MailQueueFigures {
+  /** All queued messages, including the deferred and held ones. */
+  readonly messages: number;
+  readonly deferred: number;
+  readonly held: number;
+  /** Those that have waited for over an hour, without held mail. */
+  readonly old: number;
+  readonly nodes: number;
+  /** The mail nodes that are in service. */
+  readonly active_nodes: number;
+}

@@ -338,6 +338,7 @@ export class NodeLifecycle {
     const { config, logger, platform, reload } = this.#options;
     // Load the gateway lazily, to save start-up time and memory.
     const { openGateway } = await import('../../gateway/gateway.js');
+    const { MAIL_CHECKS } = await import('../../mail/diagnostics/checks.js');
     const options = {
       server,
       signer: this.#member.parts!.net,
@@ -347,6 +348,7 @@ export class NodeLifecycle {
       grpcAddr: config.grpcAddr,
       audit: this.audit!,
       reload,
+      checks: [MAIL_CHECKS],
     };
     this.#gateway = await listenOrExplain(at, '-gateway-listen', (each) =>
       openGateway(each, options),

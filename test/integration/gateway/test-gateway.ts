@@ -2,6 +2,7 @@
 
 import { Audit } from '../../../src/gateway/audit.js';
 import { type GatewayOptions, openGateway } from '../../../src/gateway/gateway.js';
+import { MAIL_CHECKS } from '../../../src/mail/diagnostics/checks.js';
 import { silentLogger } from '../../../src/observe/logger.js';
 import { systemEntropy } from '../../../src/platform/crypto/entropy.js';
 import { readLuaBinary } from '../../../src/platform/lua-binary.js';
@@ -43,6 +44,7 @@ export async function startGateway(options: Partial<GatewayOptions> = {}): Promi
       audit: new Audit(server, silentLogger, true),
       tls: null,
       grpcAddr: '',
+      checks: [MAIL_CHECKS],
       reload: () => ({ changed: [], kept: [] }),
       signer: {
         key: systemKeys.fingerprintOf(key),

@@ -613,7 +613,7 @@ const REPORT_FAULTS: readonly MailMutant[] = [
   },
   {
     name: 'doctor-ignores-old-mail',
-    file: 'diagnostics/diagnose.ts',
+    file: 'mail/diagnostics/checks.ts',
     from: '...(await backlogFindings(store, namespace)),',
     to: '',
     scenario: 'nothing leaves a new installation',

@@ -2,9 +2,9 @@
 
 import { reasonOf } from '../../../src/base/errors.js';
 import { RedisJobStore } from '../../../src/client/jobs/store.js';
-import { mailServiceFindings } from '../../../src/diagnostics/diagnose.js';
 import type { Finding } from '../../../src/diagnostics/findings.js';
 import { SlotStore } from '../../../src/mail/deliver/scheduling/slot-store.js';
+import { MAIL_CHECKS } from '../../../src/mail/diagnostics/checks.js';
 import { loginWithoutPassword } from '../../../src/mail/lists/login-record.js';
 import { SealedStore } from '../../../src/mail/lists/sealed-store.js';
 import { Sealer } from '../../../src/mail/lists/sealing.js';
@@ -114,7 +114,7 @@ export class Operator {
   /** The mail findings of `helios-cli doctor`. */
   async findings(): Promise<Finding[]> {
     const view = { leader: 'store', at: this.#process.now() };
-    const found = await mailServiceFindings(async () => this.#store, view, NAMESPACE);
+    const found = await MAIL_CHECKS.findings(async () => this.#store, view, NAMESPACE);
     const text = found.map(findingText).join('; ');
     this.#process.loop.note('operator', `doctor: ${text || 'no findings'}`);
     return found;

@@ -36,7 +36,7 @@ export const MAY_IMPORT: Readonly<Record<string, string>> = {
   'store/metrics': `store/server/server store/server/info/process store/server/info/sections
     store/server/sharding/cluster-view store/replica/group service base platform observe`,
   'store/discovery': `store/replica store/settings client/connection ${SHARED}`,
-  programs: `store/ gateway client/ service ${SHARED}`,
+  programs: `store/ gateway mail/diagnostics client/ service ${SHARED}`,
   'client/platform': 'base platform',
   'client/calls': 'base platform client/jobs/store',
   'client/jobs': 'base platform client/calls',
@@ -49,20 +49,20 @@ export const MAY_IMPORT: Readonly<Record<string, string>> = {
   'mail/node': `mail ${MAIL}`,
   'mail/proxy': `mail mail/node ${MAIL}`,
   'mail/policy': `mail mail/node ${MAIL}`,
-  diagnostics: 'mail mail/diagnostics client/coordination client/jobs base platform',
+  diagnostics: 'client/jobs/store base platform',
   gateway: `client/calls client/coordination client/jobs store/server store/keyspace store/machine/audit-log
     store/machine/acl/users store/resp store/replica/group store/metrics store/settings
     mail/queue/login-counts
     mail/queue/backlog mail/queue/queue-api mail/queue/queue-control mail/queue/queue-scan
     mail/history/history-api mail/history/query mail/lists/summaries mail/lists/followers
     mail/admin/ mail/limits/override-store mail/lists/suppression-store mail/address/login-scope diagnostics
-    mail/address/suppression-entry mail/limits/usage mail/diagnostics service ${SHARED}`,
+    mail/address/suppression-entry mail/limits/usage service ${SHARED}`,
   // Only types, which a browser does not load.
   dashboard: `base/reports/ base/protocol/internal-names base/text/quantities
     base/protocol/sealed-request gateway/api-types mail/history/history-types
     mail/queue/mail-entry mail/list-types`,
   deploy: `cli client/calls store/backup store/settings diagnostics mail ${MAIL}`,
-  cli: `deploy client/calls store/backup store/settings diagnostics mail ${MAIL}`,
+  cli: `deploy client/calls store/backup store/settings diagnostics mail mail/diagnostics ${MAIL}`,
   testing: `client/platform client/jobs store/machine store/server/commands/registry store/lua store/resp base
     platform`,
   'testing/cluster': `cli client/jobs/subscribers client/limits/counter-versions
@@ -89,7 +89,6 @@ const EXCEPTIONS: Readonly<Record<string, string>> = {
   'deploy/host-data': 'store/storage/restore-mark',
   // Reads which cluster a data directory belongs to, and its last write.
   'deploy/data-summary': 'store/storage',
-  'mail/diagnostics/queue-figures': 'gateway/diagnosis/diagnosis-types',
   // Reads the data of other servers.
   'cli/import/': 'store/platform store/storage store/keyspace store/commands store/resp',
 };
