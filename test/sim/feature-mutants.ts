@@ -137,7 +137,7 @@ export const FEATURE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'users-of-before-a-restart',
-    file: 'store/server/shared-settings.ts',
+    file: 'store/server/configuration/shared-settings.ts',
     from: 'group.services.whenCurrent(becomeCurrent);',
     to: 'group.services.whenCurrent(() => server.clock.after(500, becomeCurrent));',
     profile: 'users',

@@ -40,10 +40,17 @@ import { hasOriginFailed } from '../../store/replica/writes/failed-origins.js';
 import { buildUsers, ConfiguredUsers } from '../../store/server/acl/configured-users.js';
 import { KnownUsers } from '../../store/server/acl/known-users.js';
 import { followUsers } from '../../store/server/acl/user-connections.js';
+import type { ScheduledBackups } from '../../store/server/backups/scheduled-backups.js';
 import { BlockedClients } from '../../store/server/blocking/blocked-clients.js';
-import { ClientTls } from '../../store/server/client-tls.js';
 import { allCommands } from '../../store/server/commands/registry.js';
-import { ConfiguredSettings, isAlone, isRevoked } from '../../store/server/configured-settings.js';
+import { ClientTls } from '../../store/server/configuration/client-tls.js';
+import {
+  ConfiguredSettings,
+  isAlone,
+  isRevoked,
+} from '../../store/server/configuration/configured-settings.js';
+import { ConnectionHold } from '../../store/server/configuration/connection-hold.js';
+import { followSharedSettings } from '../../store/server/configuration/shared-settings.js';
 import { limitStaleness } from '../../store/server/connection/dispatch/local-reads.js';
 import { listenOnAll } from '../../store/server/connection/io/listener.js';
 import { MovedConnection } from '../../store/server/connection/io/moved-connection.js';
@@ -53,7 +60,6 @@ import { drainClients } from '../../store/server/connection/lifecycle/quiesce.js
 import { PopSettler } from '../../store/server/connection/pops/pop-settler.js';
 import { UnsentPops } from '../../store/server/connection/pops/unsent-pops.js';
 import { RespServer } from '../../store/server/connection/resp-server.js';
-import { ConnectionHold } from '../../store/server/connection-hold.js';
 import { MemoryPolicy } from '../../store/server/eviction/memory-policy.js';
 import { MemoryWarnings } from '../../store/server/eviction/memory-warnings.js';
 import { SHUTDOWN_GATE } from '../../store/server/gates.js';
@@ -64,11 +70,9 @@ import { KeyspaceNotifications } from '../../store/server/pubsub/keyspace-notifi
 import { MaintenanceNotifications } from '../../store/server/pubsub/maintenance-notifications.js';
 import { PubSub } from '../../store/server/pubsub/pubsub.js';
 import { followReplicas } from '../../store/server/replication/min-replicas.js';
-import type { ScheduledBackups } from '../../store/server/scheduled-backups.js';
 import { observeScriptCalls } from '../../store/server/script-stats.js';
 import { Settings } from '../../store/server/settings/settings.js';
 import { Shards } from '../../store/server/sharding/shards.js';
-import { followSharedSettings } from '../../store/server/shared-settings.js';
 import { Tracking } from '../../store/server/tracking/tracking.js';
 import { type AtlasValues, atlasSettings } from '../../store/settings/atlas-settings.js';
 import { checkElectionTimeout } from '../../store/settings/check.js';
@@ -362,7 +366,7 @@ export class NodeLifecycle {
     const { config, logger, platform } = this.#options;
     // Load the backup code lazily, to save start-up time and memory.
     const [{ ScheduledBackups }, { openTarget }] = await Promise.all([
-      import('../../store/server/scheduled-backups.js'),
+      import('../../store/server/backups/scheduled-backups.js'),
       import('../../store/backup/open-target.js'),
     ]);
     const variable = (name: string) =>

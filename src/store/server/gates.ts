@@ -17,7 +17,7 @@ export type GateName =
   | 'shutdown'
   /** The node is stopping, and closes the connection instead (lifecycle/quiesce.ts). */
   | 'drain'
-  /** CLIENT PAUSE (pause.ts). */
+  /** CLIENT PAUSE (commands/pause.ts). */
   | 'pause'
   /** Writes outrun eviction or a snapshot (eviction/write-backpressure.ts). */
   | 'memory';

@@ -129,7 +129,7 @@ const SERVER_PARTS = [
   /^server\.ts/,
   /^command\.ts/,
   /^info\//,
-  /^(?:(?:acl|blocking|eviction|inspect|pubsub|replication|sharding|tracking)\/|[\w-]+\.ts)/,
+  /^(?:(?:acl|backups|blocking|configuration|eviction|inspect|pubsub|replication|sharding|tracking)\/|[\w-]+\.ts)/,
   /^commands\//,
   /^connection\//,
 ];

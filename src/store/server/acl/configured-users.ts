@@ -14,7 +14,7 @@ import { FEATURE_LEVEL } from '../../commands/spec.js';
 import { NODE, Users } from '../../machine/acl/users.js';
 import { ErrorReply } from '../../resp/reply.js';
 import { type ConfiguredUser, describeRefusal } from '../../settings/redis-users.js';
-import type { ConnectionHold } from '../connection-hold.js';
+import type { ConnectionHold } from '../configuration/connection-hold.js';
 import { internalTransaction } from '../internal-write.js';
 import type { Server } from '../server.js';
 import { deleteUsersCommand, setUserCommand } from './user-writes.js';

@@ -7,9 +7,9 @@ import { waitUntil } from '../../platform/wait-until.js';
 import { ErrorReply, OK } from '../../resp/reply.js';
 import type { Client } from '../client.js';
 import type { Serve } from '../command.js';
-import { pauseClients } from '../pause.js';
 import type { Server } from '../server.js';
 import { filtered, parseScope, readFilter } from './client-filter.js';
+import { pauseClients } from './pause.js';
 import { refusal } from './row.js';
 import { awaitsMembers, BEHIND, parseOrder, runOrder } from './shard-orders.js';
 

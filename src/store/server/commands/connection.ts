@@ -15,7 +15,6 @@ import {
   type ServerCommand,
   type ServerResult,
 } from '../command.js';
-import { isChallenge, replyToChallenge } from '../discovery-challenge.js';
 import { LongWork } from '../long-work.js';
 import { REDIS_VERSION } from '../monitoring/instruments.js';
 import { MaintenanceNotifications } from '../pubsub/maintenance-notifications.js';
@@ -24,6 +23,7 @@ import type { Server } from '../server.js';
 import { hashOf } from '../settings/access.js';
 import { modeFor } from '../topology/client-port.js';
 import { Tracking } from '../tracking/tracking.js';
+import { isChallenge, replyToChallenge } from './discovery-challenge.js';
 import { stopMonitoring } from './monitor.js';
 import { ALWAYS, rowsOf } from './row.js';
 

@@ -20,8 +20,11 @@ import { loadBackup } from '../../../../src/store/replica/boot/restore.js';
 import { READ_TIMEOUT } from '../../../../src/store/replica/errors.js';
 import type { MemberInfo } from '../../../../src/store/replica/group.js';
 import { ServerPort } from '../../../../src/store/replica/server-port.js';
+import {
+  backupMember,
+  ScheduledBackups,
+} from '../../../../src/store/server/backups/scheduled-backups.js';
 import { allCommands } from '../../../../src/store/server/commands/registry.js';
-import { backupMember, ScheduledBackups } from '../../../../src/store/server/scheduled-backups.js';
 import { Cluster } from '../../../harness/cluster.js';
 import { temporaryDirectory } from '../../../harness/temporary-directory.js';
 import { eventually, until } from '../../../harness/waiting.js';

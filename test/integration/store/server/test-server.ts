@@ -11,6 +11,7 @@ import { followUsers } from '../../../../src/store/server/acl/user-connections.j
 import { BlockedClients } from '../../../../src/store/server/blocking/blocked-clients.js';
 import type { ServerCommand } from '../../../../src/store/server/command.js';
 import { allCommands, serverRows } from '../../../../src/store/server/commands/registry.js';
+import { followSharedSettings } from '../../../../src/store/server/configuration/shared-settings.js';
 import { listen } from '../../../../src/store/server/connection/io/listener.js';
 import { UnsentPops } from '../../../../src/store/server/connection/pops/unsent-pops.js';
 import { RespServer } from '../../../../src/store/server/connection/resp-server.js';
@@ -19,7 +20,6 @@ import { KeyspaceNotifications } from '../../../../src/store/server/pubsub/keysp
 import { MaintenanceNotifications } from '../../../../src/store/server/pubsub/maintenance-notifications.js';
 import { PubSub } from '../../../../src/store/server/pubsub/pubsub.js';
 import type { Settings } from '../../../../src/store/server/settings/settings.js';
-import { followSharedSettings } from '../../../../src/store/server/shared-settings.js';
 import { Tracking } from '../../../../src/store/server/tracking/tracking.js';
 import { settingsOf } from '../../../harness/settings.js';
 import { FakeGroup } from '../../../unit/store/server/fake-group.js';

@@ -4,7 +4,7 @@ import { expect, it, vi } from 'vitest';
 import { silentLogger } from '../../../../../src/observe/logger.js';
 import { systemDisk } from '../../../../../src/platform/files/disk.js';
 import { ConfiguredUsers } from '../../../../../src/store/server/acl/configured-users.js';
-import { ConnectionHold } from '../../../../../src/store/server/connection-hold.js';
+import { ConnectionHold } from '../../../../../src/store/server/configuration/connection-hold.js';
 import { makeServer } from '../test-server.js';
 
 it('configured users are compared again only after a user has changed', () => {

@@ -3,7 +3,7 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { Users } from '../../../../../src/store/machine/acl/users.js';
 import { allCommands } from '../../../../../src/store/server/commands/registry.js';
-import { followSharedSettings } from '../../../../../src/store/server/shared-settings.js';
+import { followSharedSettings } from '../../../../../src/store/server/configuration/shared-settings.js';
 import { setConfig } from '../../../../harness/settings.js';
 import { sleep, until } from '../../../../harness/waiting.js';
 import { FakeConnection } from '../../../../unit/store/server/wire.js';

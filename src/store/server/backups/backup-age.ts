@@ -1,7 +1,7 @@
 // Tracks the age of a shard's scheduled backups. Members learn it from each other, so they also
 // notice a backup that hangs without an error.
 
-import type { LatestBackup } from './server.js';
+import type { LatestBackup } from '../server.js';
 
 /** Allows for the duration of a full backup. */
 const GRACE_MS = 3_600_000;

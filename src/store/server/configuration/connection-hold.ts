@@ -1,8 +1,8 @@
 // Delays new connections at start-up until edited users and passwords are in effect, because few
 // clients retry after WRONGPASS.
 
-import type { Connection } from '../../platform/network/net.js';
-import type { Clock } from '../../platform/time/clock.js';
+import type { Connection } from '../../../platform/network/net.js';
+import type { Clock } from '../../../platform/time/clock.js';
 
 /** Without a quorum, an edit never takes effect. */
 const HOLD_MS_MAX = 10_000;

@@ -2,12 +2,12 @@
 // an option of HELLO because a new command would need a feature level, which a node does not know
 // while it is loading or has no leader.
 
-import { REPLY_PHRASES } from '../../base/protocol/error-replies.js';
-import { answerChallenge } from '../../platform/crypto/discovery-proof.js';
-import { ErrorReply, type Reply, SimpleString } from '../resp/reply.js';
-import type { Client } from './client.js';
-import type { Server } from './server.js';
-import { connectedToPort } from './topology/client-port.js';
+import { REPLY_PHRASES } from '../../../base/protocol/error-replies.js';
+import { answerChallenge } from '../../../platform/crypto/discovery-proof.js';
+import { ErrorReply, type Reply, SimpleString } from '../../resp/reply.js';
+import type { Client } from '../client.js';
+import type { Server } from '../server.js';
+import { connectedToPort } from '../topology/client-port.js';
 
 const NO_SECRET = new ErrorReply(`ERR this node has no ${REPLY_PHRASES.discoverySecret}`);
 const WRONG_PROOF = new ErrorReply(

@@ -1,8 +1,8 @@
 // Makes this node follow the replicated settings and passwords. configured-settings.ts works in the
 // other direction.
 
-import { clusterSettings, readClusterSetting } from '../settings/cluster-settings.js';
-import type { Server } from './server.js';
+import { clusterSettings, readClusterSetting } from '../../settings/cluster-settings.js';
+import type { Server } from '../server.js';
 
 /** `onCurrent` is called when this node first knows the present state of the cluster. */
 export function followSharedSettings(server: Server, onCurrent = (): void => {}): void {

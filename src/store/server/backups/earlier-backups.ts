@@ -1,10 +1,10 @@
 // Notices that this cluster started empty beside the backups of an earlier one. That happens when
 // all hosts were lost, and the new ones were started without a restore.
 
-import { backupsByCluster, listBackups, type StoredBackup } from '../backup/catalogue.js';
-import { firstBackupTime, lastBackupTime, shareLineage } from '../backup/lineage.js';
-import type { BackupTarget } from '../backup/target.js';
-import type { Server } from './server.js';
+import { backupsByCluster, listBackups, type StoredBackup } from '../../backup/catalogue.js';
+import { firstBackupTime, lastBackupTime, shareLineage } from '../../backup/lineage.js';
+import type { BackupTarget } from '../../backup/target.js';
+import type { Server } from '../server.js';
 
 export class EarlierBackups {
   readonly #server: Pick<Server, 'clock' | 'group'>;

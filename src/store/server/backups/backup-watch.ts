@@ -1,11 +1,11 @@
 // Checks that the scheduled backups are still restorable. Archiving only adds files, so it does not
 // notice when the target is emptied, replaced or damaged.
 
-import type { Clock } from '../../platform/time/clock.js';
-import { inspectBackup, listBackups } from '../backup/catalogue.js';
-import { planRestore } from '../backup/restorable.js';
-import type { BackupTarget } from '../backup/target.js';
-import type { GrowingBackup } from '../backup/write-backup.js';
+import type { Clock } from '../../../platform/time/clock.js';
+import { inspectBackup, listBackups } from '../../backup/catalogue.js';
+import { planRestore } from '../../backup/restorable.js';
+import type { BackupTarget } from '../../backup/target.js';
+import type { GrowingBackup } from '../../backup/write-backup.js';
 
 /** How often the whole target is listed while all is well. */
 const SURVEY_INTERVAL_MS = 3_600_000;

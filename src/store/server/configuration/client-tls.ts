@@ -1,14 +1,18 @@
 // TLS for the client port and the HTTP API. If reloaded certificate files are invalid,
 // the previous certificate stays in use.
 
-import { OperationalError } from '../../base/errors.js';
-import type { Setting } from '../../config/setting.js';
-import type { Logger } from '../../observe/logger.js';
-import type { Connection, ListenAt, Listener, Socket } from '../../platform/network/net.js';
-import { openTls, TlsPort } from '../platform/connections/tls-port.js';
-import { type AtlasValues, atlasSettings } from '../settings/atlas-settings.js';
-import { gatewayCaProblem, httpClientCertificates, tlsFilesOf } from '../settings/client-ports.js';
-import type { Server } from './server.js';
+import { OperationalError } from '../../../base/errors.js';
+import type { Setting } from '../../../config/setting.js';
+import type { Logger } from '../../../observe/logger.js';
+import type { Connection, ListenAt, Listener, Socket } from '../../../platform/network/net.js';
+import { openTls, TlsPort } from '../../platform/connections/tls-port.js';
+import { type AtlasValues, atlasSettings } from '../../settings/atlas-settings.js';
+import {
+  gatewayCaProblem,
+  httpClientCertificates,
+  tlsFilesOf,
+} from '../../settings/client-ports.js';
+import type { Server } from '../server.js';
 
 const TLS_SETTINGS: readonly Setting[] = [
   atlasSettings.tlsCertFile,

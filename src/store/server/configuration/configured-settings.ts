@@ -9,12 +9,12 @@
 // A node without a record may be joining with an outdated file. It writes its settings only if the
 // cluster is its own, and its password only if the cluster never had one.
 
-import { nextBackoffMs } from '../../base/async/backoff.js';
-import { FLOOR_LEVEL, SETTING_EDITS_LEVEL } from '../../base/feature-levels.js';
-import type { Logger } from '../../observe/logger.js';
-import type { Disk } from '../../platform/files/disk.js';
-import { NODE, UNLESS_PASSWORD_KNOWN, UNLESS_PASSWORD_SET } from '../machine/acl/users.js';
-import { ErrorReply, type Reply } from '../resp/reply.js';
+import { nextBackoffMs } from '../../../base/async/backoff.js';
+import { FLOOR_LEVEL, SETTING_EDITS_LEVEL } from '../../../base/feature-levels.js';
+import type { Logger } from '../../../observe/logger.js';
+import type { Disk } from '../../../platform/files/disk.js';
+import { NODE, UNLESS_PASSWORD_KNOWN, UNLESS_PASSWORD_SET } from '../../machine/acl/users.js';
+import { ErrorReply, type Reply } from '../../resp/reply.js';
 import {
   type ConfigPair,
   clusterSettings,
@@ -22,15 +22,15 @@ import {
   givenClusterSettings,
   levelOfSetting,
   type SettingEdit,
-} from '../settings/cluster-settings.js';
-import type { Config } from '../settings/load.js';
-import { passwordRules, setUserCommand } from './acl/user-writes.js';
+} from '../../settings/cluster-settings.js';
+import type { Config } from '../../settings/load.js';
+import { passwordRules, setUserCommand } from '../acl/user-writes.js';
+import { InternalWrite } from '../internal-write.js';
+import type { Server } from '../server.js';
+import { configuredHash } from '../settings/access.js';
+import { type ConfiguredValues, SettingsRecordFile } from '../settings/settings-record.js';
+import { forwardOwnChange } from '../sharding/forwarding.js';
 import type { ConnectionHold } from './connection-hold.js';
-import { InternalWrite } from './internal-write.js';
-import type { Server } from './server.js';
-import { configuredHash } from './settings/access.js';
-import { type ConfiguredValues, SettingsRecordFile } from './settings/settings-record.js';
-import { forwardOwnChange } from './sharding/forwarding.js';
 
 interface SettingsOptions {
   readonly disk: Disk;

@@ -1,7 +1,7 @@
 // When scheduled backups count as overdue.
 
 import { expect, it } from 'vitest';
-import { BackupAge } from '../../../../src/store/server/backup-age.js';
+import { BackupAge } from '../../../../../src/store/server/backups/backup-age.js';
 
 const HOUR = 3_600_000;
 

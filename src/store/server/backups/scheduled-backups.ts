@@ -5,33 +5,33 @@
 // One log segment is archived per interval, even while a full backup uploads. Segments belong to
 // the newest complete backup, so each backup can be restored and deleted independently.
 
-import { OperationalError, reasonOf } from '../../base/errors.js';
-import type { Logger } from '../../observe/logger.js';
-import type { Entropy } from '../../platform/crypto/entropy.js';
-import { pause, settledWithin } from '../../platform/time/deadline.js';
-import { abortStaleUploads, isAbandoned } from '../backup/abandoned.js';
-import { listBackups, type StoredBackup } from '../backup/catalogue.js';
-import type { LogCopy } from '../backup/copy.js';
-import { CurrentMarkers } from '../backup/current-markers.js';
-import { haveSameKeys } from '../backup/encryption.js';
-import { clearTextRefusal } from '../backup/lineage.js';
-import { backupName } from '../backup/names.js';
-import { problemOfBackup } from '../backup/restorable.js';
-import type { BackupTarget } from '../backup/target.js';
-import { leadsTo } from '../backup/timelines.js';
+import { OperationalError, reasonOf } from '../../../base/errors.js';
+import type { Logger } from '../../../observe/logger.js';
+import type { Entropy } from '../../../platform/crypto/entropy.js';
+import { pause, settledWithin } from '../../../platform/time/deadline.js';
+import { abortStaleUploads, isAbandoned } from '../../backup/abandoned.js';
+import { listBackups, type StoredBackup } from '../../backup/catalogue.js';
+import type { LogCopy } from '../../backup/copy.js';
+import { CurrentMarkers } from '../../backup/current-markers.js';
+import { haveSameKeys } from '../../backup/encryption.js';
+import { clearTextRefusal } from '../../backup/lineage.js';
+import { backupName } from '../../backup/names.js';
+import { problemOfBackup } from '../../backup/restorable.js';
+import type { BackupTarget } from '../../backup/target.js';
+import { leadsTo } from '../../backup/timelines.js';
 import {
   archiveLog,
   type GrowingBackup,
   probeTarget,
   writeBackup,
-} from '../backup/write-backup.js';
-import type { MemberInfo } from '../replica/group.js';
+} from '../../backup/write-backup.js';
+import type { MemberInfo } from '../../replica/group.js';
+import type { MemberReport } from '../info/report.js';
+import { passReadBarrier } from '../read-barrier.js';
+import type { BackupStatus, Server } from '../server.js';
 import { BackupAge, CLOCK_SKEW_MS_MAX } from './backup-age.js';
 import { BackupWatch } from './backup-watch.js';
 import { EarlierBackups } from './earlier-backups.js';
-import type { MemberReport } from './info/report.js';
-import { passReadBarrier } from './read-barrier.js';
-import type { BackupStatus, Server } from './server.js';
 
 export interface BackupScheduleOptions {
   readonly server: Pick<Server, 'clock' | 'group' | 'members'>;

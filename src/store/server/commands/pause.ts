@@ -1,7 +1,7 @@
 // CLIENT PAUSE: for some time all commands wait, or only those that may write.
 
-import type { Gate, GatedCommand } from './gates.js';
-import type { Server } from './server.js';
+import type { Gate, GatedCommand } from '../gates.js';
+import type { Server } from '../server.js';
 
 /** Commands that go through the log here, but are not writes in Redis. */
 const WRITE_PAUSE_EXEMPT: readonly string[] = ['script|load'];

@@ -1,7 +1,7 @@
 // The backoff that keeps a target that loses every backup from causing one full backup per round.
 
 import { expect, it } from 'vitest';
-import { BackupWatch } from '../../../../src/store/server/backup-watch.js';
+import { BackupWatch } from '../../../../../src/store/server/backups/backup-watch.js';
 
 const MINUTE = 60_000;
 
