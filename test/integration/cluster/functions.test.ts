@@ -25,7 +25,8 @@ it('an endless function or a failed library load changes nothing on any member',
   const functionSource = (name: string, body: string): string =>
     `redis.register_function('${name}', function(keys) ${body} end)`;
   const good = functionSource('good', "return redis.call('incr', keys[1])");
-  const endless = functionSource('endless', 'while true do end');
+  // Each member runs 15 budgets. A loop of GET spends them in a third of an empty loop's CPU time.
+  const endless = functionSource('endless', "while true do redis.call('get', keys[1]) end");
   await one.call(['FUNCTION', 'LOAD', `#!lua name=lib\n${good} ${endless}`]);
   expect(await two.call(['FCALL', 'good', '1', 'n'])).toBe(1);
   await two.call(['CONFIG', 'SET', 'busy-reply-threshold', '20']);
