@@ -36,7 +36,7 @@ await buildBundles('programs', [
       smtp: 'dist/mail/node/main.js',
       proxy: 'dist/mail/proxy/main.js',
       policy: 'dist/mail/policy/main.js',
-      cli: 'dist/cli/admin/program.js',
+      cli: 'dist/cli/frame/program.js',
     },
     platform: 'node',
     // These packages read their own files at run time, and load only if gRPC is on.
@@ -48,7 +48,7 @@ await buildBundles('programs', [
       chunkFileNames: 'program-[name].cjs',
     },
   },
-  // The agent that `helios-cli deploy` sends to each host (src/deploy/host-link.ts).
+  // The agent that `helios-cli deploy` sends to each host (src/deploy/hosts/host-link.ts).
   {
     input: { 'deploy-agent': 'dist/deploy/agent/main.js' },
     platform: 'node',

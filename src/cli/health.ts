@@ -8,8 +8,8 @@ import { asciiText } from '../base/text/text-encoding.js';
 import { isWildcard, parseEndpoint } from '../config/endpoint.js';
 import { InvalidValue } from '../config/problem.js';
 import { isKubernetesServiceVariable } from '../config/service-variables.js';
+import { type ProbeTarget, probeStore } from '../programs/cluster/probe.js';
 import { PROBE_FILE, type ProbeFile } from '../store/settings/probe-file.js';
-import { type ProbeTarget, probeStore } from './probe.js';
 
 const { HELIOS_LISTEN = ':6379', HELIOS_TLS_PORT: tls = '' } = process.env;
 const tlsPort = isKubernetesServiceVariable('HELIOS_TLS_PORT', tls) ? '' : tls;

@@ -3,7 +3,7 @@
 
 import { parseEndpoint } from '../config/endpoint.js';
 import { InvalidValue } from '../config/problem.js';
-import { openMailbox } from './mailbox.js';
+import { openMailbox } from '../programs/cluster/mailbox.js';
 
 const endpoint = parseEndpoint(process.argv[2] ?? ':2500', true);
 const directory = process.argv[3] ?? './data/mailbox';

@@ -8,44 +8,49 @@
 import { hostname, userInfo } from 'node:os';
 import { join } from 'node:path';
 import { pluralize } from '../base/text/quantities.js';
-import { allFindings } from '../cli/admin/all-findings.js';
-import { CliError } from '../cli/admin/errors.js';
-import { readProfile } from '../cli/admin/profile.js';
-import type { CliSession } from '../cli/admin/session.js';
-import { type Answer, STATUS, usageError } from '../cli/admin/subcommand.js';
-import type { Terminal } from '../cli/admin/terminal.js';
+import { CliError } from '../cli/frame/errors.js';
+import { readProfile } from '../cli/frame/profile.js';
+import type { CliSession } from '../cli/frame/session.js';
+import { type Answer, STATUS, usageError } from '../cli/frame/subcommand.js';
+import type { Terminal } from '../cli/frame/terminal.js';
+import { allFindings } from '../cli/monitoring/all-findings.js';
 import { mailSettings } from '../mail/settings/settings.js';
-import { Adoption } from './adoption.js';
-import { DeployBackups } from './backups.js';
-import { ClusterProbe, type LiveNode } from './cluster-probe.js';
-import { discardLoadedData } from './cluster-restore.js';
-import {
-  awaitFinalLevel,
-  checkRollback,
-  copyFallback,
-  refuseOwnLevelCaps,
-  runOf,
-} from './fallback.js';
-import { Deployment } from './init/deployment.js';
-import type { DeploymentDirectory } from './init/directory.js';
-import { PROFILE_FILE } from './init/templates.js';
-import { LeavingNodes } from './leaving-nodes.js';
-import { HostLocks } from './locks.js';
-import { findMismatch } from './named-cluster.js';
-import { checkNetwork } from './network-check.js';
-import { type NodeFolder, readNodeFolders } from './node-folder.js';
-import { inspectHosts, prepareHosts } from './preflight.js';
-import { PackedRelease } from './release.js';
-import { planRelease } from './release-plan.js';
+import { DeployBackups } from './backup/backups.js';
+import { ClusterProbe, type LiveNode } from './cluster/cluster-probe.js';
+import { LeavingNodes } from './cluster/leaving-nodes.js';
+import { findMismatch } from './cluster/named-cluster.js';
 import {
   applyReplicated,
   type ReplicatedChanges,
   refuseLowMaxmemory,
   replicatedChanges,
   runningValues,
-} from './replicated-settings.js';
-import { Revisions } from './revisions.js';
-import { Rollout } from './rollout.js';
+} from './cluster/replicated-settings.js';
+import { DeployTopology } from './cluster/topology.js';
+import { Adoption } from './files/adoption.js';
+import { type NodeFolder, readNodeFolders } from './files/node-folder.js';
+import { Revisions } from './files/revisions.js';
+import { HostLocks } from './hosts/locks.js';
+import { checkNetwork } from './hosts/network-check.js';
+import { type SurveyedNode, surveyHosts } from './hosts/survey.js';
+import { Deployment } from './init/deployment.js';
+import type { DeploymentDirectory } from './init/directory.js';
+import { PROFILE_FILE } from './init/templates.js';
+import {
+  awaitFinalLevel,
+  checkRollback,
+  copyFallback,
+  refuseOwnLevelCaps,
+  runOf,
+} from './release/fallback.js';
+import { PackedRelease } from './release/release.js';
+import { planRelease } from './release/release-plan.js';
+import { checkUpgradeFloor } from './release/upgrade-floor.js';
+import { discardLoadedData } from './restore/cluster-restore.js';
+import { inspectHosts, prepareHosts } from './rollout/preflight.js';
+import { Rollout } from './rollout/rollout.js';
+import { noteClusters, Uninstallation } from './rollout/uninstall.js';
+import { reportDrift, verifyNode } from './rollout/verification.js';
 import {
   type DeployContext,
   type DeployOperation,
@@ -55,11 +60,6 @@ import {
   RolledBackError,
   type TargetNode,
 } from './run.js';
-import { type SurveyedNode, surveyHosts } from './survey.js';
-import { DeployTopology } from './topology.js';
-import { noteClusters, Uninstallation } from './uninstall.js';
-import { checkUpgradeFloor } from './upgrade-floor.js';
-import { reportDrift, verifyNode } from './verification.js';
 
 const CONCLUSIONS = {
   [STATUS.failed]: 'No service was changed.',

@@ -1,14 +1,14 @@
 // What the steps of one deployment share.
 
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { ClusterRestoreOptions } from '../cli/admin/deploy-restore.js';
-import { CliError } from '../cli/admin/errors.js';
-import type { ClusterProbe } from './cluster-probe.js';
-import type { HostLink } from './host-link.js';
-import type { NodeFolder } from './node-folder.js';
-import type { NodeSettings } from './node-settings.js';
-import type { HostFacts } from './protocol.js';
-import type { HostRelease } from './release.js';
+import { CliError } from '../cli/frame/errors.js';
+import type { ClusterRestoreOptions } from './cli/deploy-restore.js';
+import type { ClusterProbe } from './cluster/cluster-probe.js';
+import type { NodeFolder } from './files/node-folder.js';
+import type { NodeSettings } from './files/node-settings.js';
+import type { HostLink } from './hosts/host-link.js';
+import type { HostFacts } from './hosts/protocol.js';
+import type { HostRelease } from './release/release.js';
 
 /** How long a node may take for a step that does not depend on the size of the data. */
 const SETTLE_MS = 30_000;

@@ -7,7 +7,7 @@ import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import type { Browser, BrowserContext, Page } from 'playwright-core';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
-import { withLoginCode } from '../../src/cli/dashboard-address.js';
+import { withLoginCode } from '../../src/cli/monitoring/dashboard-address.js';
 import { HAS_BROWSER, openBrowser } from '../harness/browser.js';
 import { certificate } from '../harness/certificates.js';
 import { Cluster } from '../harness/cluster.js';

@@ -7,7 +7,7 @@ import { pipeline } from 'node:stream';
 import { Redis } from 'ioredis';
 import type { Browser, Locator, Page } from 'playwright-core';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
-import { withLoginCode } from '../../src/cli/dashboard-address.js';
+import { withLoginCode } from '../../src/cli/monitoring/dashboard-address.js';
 import { JobQueue } from '../../src/client/jobs/queue.js';
 import { RedisJobStore } from '../../src/client/jobs/store.js';
 import {

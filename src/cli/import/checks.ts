@@ -4,7 +4,7 @@ import { keyCounts } from '../../base/protocol/info-reply.js';
 import type { ImportStatus } from '../../store/commands/spec.js';
 import { hasAnyPrefix } from '../../store/keyspace/database.js';
 import { DATABASE_COUNT } from '../../store/keyspace/keyspace.js';
-import { CliError } from '../admin/errors.js';
+import { CliError } from '../frame/errors.js';
 import { configText } from './info.js';
 import type { ImportJob } from './job.js';
 import { quoteKey } from './large-values.js';

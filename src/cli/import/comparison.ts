@@ -10,7 +10,7 @@ import type { StreamValue } from '../../store/keyspace/stream.js';
 import { formatId } from '../../store/keyspace/stream-id.js';
 import { ErrorReply } from '../../store/resp/reply.js';
 import { restoreValue } from '../../store/storage/rdb/dump.js';
-import type { NodeClient } from '../admin/node-client.js';
+import type { NodeClient } from '../frame/node-client.js';
 import { serverTime } from './info.js';
 import type { Source } from './source.js';
 

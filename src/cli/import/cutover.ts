@@ -3,7 +3,7 @@
 
 import { reasonOf } from '../../base/errors.js';
 import { keyCounts } from '../../base/protocol/info-reply.js';
-import { CliError, UnreachableError } from '../admin/errors.js';
+import { CliError, UnreachableError } from '../frame/errors.js';
 import { findDifference } from './comparison.js';
 import type { Feed } from './feed.js';
 import { quoteKey } from './large-values.js';

@@ -1,7 +1,7 @@
 // Lists the keys of a part with SCAN, on either server.
 
 import { escapeGlob } from '../../base/text/glob.js';
-import type { CommandWords } from '../admin/node-client.js';
+import type { CommandWords } from '../frame/node-client.js';
 
 /** Yields pages of keys. No prefixes stand for all keys. `ask` must return binary replies. */
 export async function* scanKeys(

@@ -9,7 +9,7 @@ import { StreamValue } from '../../store/keyspace/stream.js';
 import { formatId } from '../../store/keyspace/stream-id.js';
 import { type CollectionValue, type Value, valueBytes } from '../../store/keyspace/value.js';
 import { dumpValue, restoreValue, UnsupportedValueError } from '../../store/storage/rdb/dump.js';
-import { CliError } from '../admin/errors.js';
+import { CliError } from '../frame/errors.js';
 
 type Args = readonly string[];
 

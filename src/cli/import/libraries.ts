@@ -1,7 +1,7 @@
 // Function libraries belong to a whole server. The import of a part therefore never replaces or
 // deletes one: it adds those that the target lacks, just before the cutover.
 
-import { CliError } from '../admin/errors.js';
+import { CliError } from '../frame/errors.js';
 import type { ImportJob } from './job.js';
 
 interface Library {

@@ -7,7 +7,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { OperationalError } from '../../base/errors.js';
 import type { ImportStatus } from '../../store/commands/spec.js';
-import { CliError } from '../admin/errors.js';
+import { CliError } from '../frame/errors.js';
 import { type CutoverReport, cutOver } from './cutover.js';
 import { DataSurvey } from './data-survey.js';
 import { Feed } from './feed.js';

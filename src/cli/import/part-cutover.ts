@@ -5,7 +5,7 @@
 import { setTimeout as pause } from 'node:timers/promises';
 import { keyPositions } from '../../store/commands/key-specifications.js';
 import { dataCommands } from '../../store/commands/registry.js';
-import { CliError } from '../admin/errors.js';
+import { CliError } from '../frame/errors.js';
 import { abandonCutover, type CutoverReport, compareRecentKeys, refuseCopy } from './cutover.js';
 import type { Feed } from './feed.js';
 import { serverTime } from './info.js';

@@ -6,7 +6,7 @@ import { optionsOf } from '../../store/commands/option-list.js';
 import { dataCommands } from '../../store/commands/registry.js';
 import type { Command } from '../../store/commands/spec.js';
 import { hasAnyPrefix } from '../../store/keyspace/database.js';
-import { CliError } from '../admin/errors.js';
+import { CliError } from '../frame/errors.js';
 import type { DatabaseKey } from './comparison.js';
 import { quoteKey } from './large-values.js';
 import type { KeyCommand } from './stream-parser.js';

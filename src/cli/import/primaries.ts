@@ -1,8 +1,8 @@
 // Finds the servers to import from: one standalone primary, or every primary of a Redis Cluster.
 
 import { keyCounts } from '../../base/protocol/info-reply.js';
-import { CliError } from '../admin/errors.js';
-import type { NodeAddress, NodeCredentials } from '../admin/node-client.js';
+import { CliError } from '../frame/errors.js';
+import type { NodeAddress, NodeCredentials } from '../frame/node-client.js';
 import type { Sentinels } from './sentinels.js';
 import { Source } from './source.js';
 

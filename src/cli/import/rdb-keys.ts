@@ -8,7 +8,7 @@ import { valueBytes } from '../../store/keyspace/value.js';
 import { Pacer } from '../../store/platform/pacer.js';
 import { loadRdb } from '../../store/storage/rdb/reader.js';
 import { UnsupportedData } from '../../store/storage/rdb/unsupported.js';
-import { CliError } from '../admin/errors.js';
+import { CliError } from '../frame/errors.js';
 import { valueCommands } from './large-values.js';
 import type { Part } from './part.js';
 import type { KeyCommand } from './stream-parser.js';

@@ -7,8 +7,8 @@ import { connect as connectTls } from 'node:tls';
 import { reasonOf } from '../../base/errors.js';
 import { formatEndpoint } from '../../config/endpoint.js';
 import { encodeCommand } from '../../store/resp/request.js';
-import { CliError } from '../admin/errors.js';
-import type { NodeAddress, NodeCredentials } from '../admin/node-client.js';
+import { CliError } from '../frame/errors.js';
+import type { NodeAddress, NodeCredentials } from '../frame/node-client.js';
 import { SCAN_HINT } from './source.js';
 import { tempFileError } from './spool.js';
 

@@ -1,7 +1,7 @@
 // What the checks before an import have found. Each line says what to do.
 
 import { isErrorReply } from '../../base/protocol/error-replies.js';
-import { CliError } from '../admin/errors.js';
+import { CliError } from '../frame/errors.js';
 
 export interface ImportFinding {
   /** A problem stops the import. */

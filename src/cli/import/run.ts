@@ -1,8 +1,8 @@
 // One run of `helios-cli import`: the checks that both methods share, the data, and the users.
 
 import type { ImportStatus } from '../../store/commands/spec.js';
-import type { NodeAddress, NodeCredentials } from '../admin/node-client.js';
-import type { CliSession } from '../admin/session.js';
+import type { NodeAddress, NodeCredentials } from '../frame/node-client.js';
+import type { CliSession } from '../frame/session.js';
 import { runChecks } from './checks.js';
 import type { CutoverReport } from './cutover.js';
 import type { ImportJob } from './job.js';

@@ -11,8 +11,8 @@ import {
   restoreValue,
   UnsupportedValueError,
 } from '../../store/storage/rdb/dump.js';
-import { CliError } from '../admin/errors.js';
-import type { NodeClient } from '../admin/node-client.js';
+import { CliError } from '../frame/errors.js';
+import type { NodeClient } from '../frame/node-client.js';
 import { type DatabaseKey, findDifference } from './comparison.js';
 import type { CutoverReport } from './cutover.js';
 import { DataSurvey } from './data-survey.js';

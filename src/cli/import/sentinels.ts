@@ -2,8 +2,8 @@
 // while clients write to the new one, so only the Sentinels know that its data is outdated.
 
 import { formatEndpoint } from '../../config/endpoint.js';
-import { CliError, LoginRejectedError } from '../admin/errors.js';
-import { type NodeAddress, NodeClient, type NodeCredentials } from '../admin/node-client.js';
+import { CliError, LoginRejectedError } from '../frame/errors.js';
+import { type NodeAddress, NodeClient, type NodeCredentials } from '../frame/node-client.js';
 
 const DISCOVERY_TIMEOUT_MS = 5_000;
 /** Writers wait during the cutover's check. */

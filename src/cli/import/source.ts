@@ -4,13 +4,13 @@ import { setTimeout as pause } from 'node:timers/promises';
 import { hasErrorCode, isErrorReply } from '../../base/protocol/error-replies.js';
 import { type InfoReply, parseInfo } from '../../base/protocol/info-reply.js';
 import { formatEndpoint } from '../../config/endpoint.js';
-import { CliError, UnreachableError } from '../admin/errors.js';
+import { CliError, UnreachableError } from '../frame/errors.js';
 import {
   type CommandWords,
   type NodeAddress,
   NodeClient,
   type NodeCredentials,
-} from '../admin/node-client.js';
+} from '../frame/node-client.js';
 import { configNumber } from './info.js';
 
 const CONNECT_TIMEOUT_MS = 5_000;

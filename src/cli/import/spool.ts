@@ -3,7 +3,7 @@
 
 import { type FileHandle, open } from 'node:fs/promises';
 import { dirname } from 'node:path';
-import { CliError } from '../admin/errors.js';
+import { CliError } from '../frame/errors.js';
 
 const READ_BYTES = 512 * 1024;
 /** Above this size, the file is truncated once it has been read completely. */

@@ -2,7 +2,7 @@
 // byte arrives, and it tracks the position from which an interrupted import can resume.
 
 import { STRING_BYTES_MAX } from '../../base/text/latin1.js';
-import { CliError } from '../admin/errors.js';
+import { CliError } from '../frame/errors.js';
 
 export type KeyCommand = readonly [db: number, args: readonly string[]];
 

@@ -10,9 +10,9 @@ import { type ErrorCode, hasErrorCode, isErrorReply } from '../../base/protocol/
 import { type InfoReply, keyCounts, parseInfo } from '../../base/protocol/info-reply.js';
 import type { ImportStatus } from '../../store/commands/spec.js';
 import type { DataSize } from '../../store/keyspace/data-size.js';
-import { CliError, UnreachableError } from '../admin/errors.js';
-import type { CommandWords, NodeClient } from '../admin/node-client.js';
-import type { CliSession } from '../admin/session.js';
+import { CliError, UnreachableError } from '../frame/errors.js';
+import type { CommandWords, NodeClient } from '../frame/node-client.js';
+import type { CliSession } from '../frame/session.js';
 import { configNumber } from './info.js';
 import { scanKeys } from './key-scan.js';
 import { quoteKey, requestBytes, splitCommand } from './large-values.js';

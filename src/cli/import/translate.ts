@@ -3,7 +3,7 @@
 
 import { dataCommands } from '../../store/commands/registry.js';
 import { withoutTrimLimit } from '../../store/commands/streams/trimming.js';
-import { CliError } from '../admin/errors.js';
+import { CliError } from '../frame/errors.js';
 import { RESHARDING_MESSAGE } from './primaries.js';
 import type { KeyCommand } from './stream-parser.js';
 

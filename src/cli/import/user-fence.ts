@@ -3,7 +3,7 @@
 // The fence stores the user's former rules in a selector that allows no command. So a later run,
 // such as the retry of a killed importer, does not mistake the fence for the user's own rules.
 
-import { CliError } from '../admin/errors.js';
+import { CliError } from '../frame/errors.js';
 import type { SourceFence } from './cutover.js';
 import type { Source } from './source.js';
 

@@ -2,7 +2,7 @@
 // target's, copies them on request, and reports what clients would miss.
 
 import { reasonOf } from '../../base/errors.js';
-import { CliError } from '../admin/errors.js';
+import { CliError } from '../frame/errors.js';
 import type { ImportJob } from './job.js';
 import type { Part } from './part.js';
 import type { CheckReport } from './report.js';

@@ -2,6 +2,7 @@
 
 import { OperationalError } from '../../base/errors.js';
 import { bytesText, pluralize } from '../../base/text/quantities.js';
+import { isBookkeepingKey } from '../../mail/cli/restore/bookkeeping-keys.js';
 import { isoTime } from '../../platform/time/iso-time.js';
 import {
   type BackupCatalogue,
@@ -17,7 +18,6 @@ import type { BackupTarget } from '../../store/backup/target.js';
 import { survivingHistory } from '../../store/backup/timelines.js';
 import type { Keyspace } from '../../store/keyspace/keyspace.js';
 import { withRestoredData } from '../../store/replica/boot/restore.js';
-import { isBookkeepingKey } from './bookkeeping-keys.js';
 import { loaderOptions } from './loader-options.js';
 import type { Warn } from './messages.js';
 

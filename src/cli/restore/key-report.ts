@@ -1,12 +1,12 @@
 // Counts what a restore of keys has done, and reports it to the operator.
 
 import { bytesText, pluralize } from '../../base/text/quantities.js';
+import type { MergedLists } from '../../mail/cli/restore/mail-lists.js';
 import { describeLoss } from '../../mail/lists/flush-markers.js';
 import { isoTime } from '../../platform/time/iso-time.js';
 import type { TimedIndex } from '../../store/backup/moment.js';
-import { type Answer, STATUS } from '../admin/subcommand.js';
+import { type Answer, STATUS } from '../frame/subcommand.js';
 import { quoteKey } from '../import/large-values.js';
-import type { MergedLists } from './mail-lists.js';
 
 const EXPLANATIONS = {
   created: 'created',

@@ -5,10 +5,10 @@ import { setTimeout as pause } from 'node:timers/promises';
 import { classifyReply, hasErrorCode, isErrorReply } from '../../base/protocol/error-replies.js';
 import { keySlot } from '../../base/protocol/key-slot.js';
 import { formatEndpoint } from '../../config/endpoint.js';
-import { UnreachableError } from '../admin/errors.js';
-import { NodeClient } from '../admin/node-client.js';
-import type { CliSession } from '../admin/session.js';
-import { addressOf, listShards } from '../admin/shards/shard-view.js';
+import { UnreachableError } from '../frame/errors.js';
+import { NodeClient } from '../frame/node-client.js';
+import type { CliSession } from '../frame/session.js';
+import { addressOf, listShards } from '../shards/shard-view.js';
 
 /** Sends a command whose arguments are Latin-1 strings of bytes. */
 export type SendCommand = (...args: readonly string[]) => Promise<unknown>;

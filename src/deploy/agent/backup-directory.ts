@@ -13,7 +13,7 @@ import { dirname } from 'node:path';
 import { reasonOf } from '../../base/errors.js';
 import { isBackupFile, isBackupName } from '../../store/backup/names.js';
 import type { StoredFile } from '../../store/backup/target.js';
-import { SERVICE_USER } from '../protocol.js';
+import { SERVICE_USER } from '../hosts/protocol.js';
 import { asServiceUser, findAccount } from './service-user.js';
 import { listDirectory, readText, runProgram, unlessMissing } from './system.js';
 

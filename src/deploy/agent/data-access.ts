@@ -2,7 +2,7 @@
 
 import { chownSync, existsSync, mkdirSync } from 'node:fs';
 import { dirname } from 'node:path';
-import { SERVICE_HOME } from '../protocol.js';
+import { SERVICE_HOME } from '../hosts/protocol.js';
 import { ownerOf, refuseMissingMount } from './backup-directory.js';
 import { findAccount } from './service-user.js';
 import { listDirectory } from './system.js';

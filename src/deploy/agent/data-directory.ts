@@ -3,9 +3,9 @@
 import { appendFileSync, chownSync, existsSync, mkdirSync, renameSync, rmSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { isBackupName } from '../../store/backup/names.js';
-import type { DataCalls, DataPaths } from '../data-protocol.js';
-import { summarizeData } from '../data-summary.js';
-import { type CallHandlers, SERVICE_HOME, UNIT_DIRECTORY } from '../protocol.js';
+import type { DataCalls, DataPaths } from '../hosts/data-protocol.js';
+import { type CallHandlers, SERVICE_HOME, UNIT_DIRECTORY } from '../hosts/protocol.js';
+import { summarizeData } from '../restore/data-summary.js';
 import { RECORDS, ROOT_ONLY } from './installation.js';
 import { findAccount } from './service-user.js';
 import { listDirectory, outputOf, readText, replaceFile, syncDirectory } from './system.js';

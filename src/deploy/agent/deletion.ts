@@ -3,7 +3,7 @@
 
 import { DESCRIPTION, isBackupName } from '../../store/backup/names.js';
 import { findClearTextUpgradeBackups } from '../../store/backup/upgrade-backups.js';
-import type { OwnedBackup } from '../protocol.js';
+import type { OwnedBackup } from '../hosts/protocol.js';
 import { asServiceUser } from './service-user.js';
 import { listDirectory, outputOf, runProgram } from './system.js';
 

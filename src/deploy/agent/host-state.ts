@@ -1,7 +1,7 @@
 // What a host knows apart from its node's files: who is deploying now, and what was deployed last.
 
 import { connect, createServer } from 'node:net';
-import type { DeployedRevision, HostState, ServiceName } from '../protocol.js';
+import type { DeployedRevision, HostState, ServiceName } from '../hosts/protocol.js';
 import { installedNode, RECORDS, ROOT_ONLY } from './installation.js';
 import { installedVersion, linkedRelease, listReleases } from './releases.js';
 import { readText, replaceFile } from './system.js';

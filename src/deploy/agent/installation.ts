@@ -4,6 +4,7 @@
 import { existsSync, rmdirSync, rmSync, statSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { assert } from '../../base/assert.js';
+import { environmentFilesOf, processDirectivesOf } from '../files/units.js';
 import {
   CONFIG_DIRECTORY,
   configFileOf,
@@ -16,8 +17,7 @@ import {
   textIn,
   UNIT_DIRECTORY,
   USERS_FILE,
-} from '../protocol.js';
-import { environmentFilesOf, processDirectivesOf } from '../units.js';
+} from '../hosts/protocol.js';
 import { installedVersion, linkTarget, programIn, setLink } from './releases.js';
 import {
   checksumOf,

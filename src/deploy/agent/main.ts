@@ -6,8 +6,8 @@ import { freemem } from 'node:os';
 import { createInterface } from 'node:readline';
 import { assert } from '../../base/assert.js';
 import { reasonOf } from '../../base/errors.js';
-import type { DataCalls } from '../data-protocol.js';
-import { closePorts, openPort, probePort } from '../port-probe.js';
+import type { DataCalls } from '../hosts/data-protocol.js';
+import { closePorts, openPort, probePort } from '../hosts/port-probe.js';
 import {
   type AgentCalls,
   type AgentReply,
@@ -17,7 +17,7 @@ import {
   REPLY_MARK,
   SERVICE_PATH,
   SERVICE_USER,
-} from '../protocol.js';
+} from '../hosts/protocol.js';
 import { backupFiles, backupFolders, readRange } from './backup-directory.js';
 import { dataCalls } from './data-directory.js';
 import {

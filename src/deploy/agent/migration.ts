@@ -2,8 +2,13 @@
 // directory.
 
 import { rmdirSync, rmSync } from 'node:fs';
-import { CONFIG_DIRECTORY, type InstalledNode, SERVICES, UNIT_DIRECTORY } from '../protocol.js';
-import { directivesOf, directiveValues, SHARED_DROP_INS } from '../units.js';
+import { directivesOf, directiveValues, SHARED_DROP_INS } from '../files/units.js';
+import {
+  CONFIG_DIRECTORY,
+  type InstalledNode,
+  SERVICES,
+  UNIT_DIRECTORY,
+} from '../hosts/protocol.js';
 import { HISTORY_PREFIX } from './installation.js';
 import { checksumOf, listDirectory, outputOf, readBase64, readText } from './system.js';
 import { UNIT_SEARCH_PATH, unitText } from './systemd.js';

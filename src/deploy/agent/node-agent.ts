@@ -17,7 +17,7 @@ import {
   SERVICES,
   type ServiceState,
   UNIT_DIRECTORY,
-} from '../protocol.js';
+} from '../hosts/protocol.js';
 import { ownerOf, prepareBackupDirectory } from './backup-directory.js';
 import { prepareDataDirectory } from './data-access.js';
 import { hasUnfinishedService, Installation, installedNode } from './installation.js';

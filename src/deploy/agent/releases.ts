@@ -15,7 +15,7 @@ import {
 } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { gunzipSync, gzipSync } from 'node:zlib';
-import { type FileSet, SERVICE_PATH, SERVICES, UNIT_DIRECTORY } from '../protocol.js';
+import { type FileSet, SERVICE_PATH, SERVICES, UNIT_DIRECTORY } from '../hosts/protocol.js';
 import { listDirectory, outputOf, readText, syncDirectory, unlessMissing } from './system.js';
 
 const RELEASES = '/opt/helios/releases';

@@ -1,6 +1,6 @@
 // The account under which the services run.
 
-import { SERVICE_HOME, SERVICE_USER } from '../protocol.js';
+import { SERVICE_HOME, SERVICE_USER } from '../hosts/protocol.js';
 import { outputOf, runProgram } from './system.js';
 
 export interface ServiceAccount {

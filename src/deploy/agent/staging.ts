@@ -4,6 +4,12 @@
 import { existsSync, lstatSync, rmSync, unlinkSync } from 'node:fs';
 import { decodeText } from '../../base/text/text-encoding.js';
 import {
+  directiveValues,
+  environmentFilesOf,
+  parseEnvironment,
+  splitWords,
+} from '../files/units.js';
+import {
   CONFIG_DIRECTORY,
   configFileOf,
   type DesiredNode,
@@ -12,8 +18,7 @@ import {
   SERVICE_HOME,
   SERVICE_PATH,
   textIn,
-} from '../protocol.js';
-import { directiveValues, environmentFilesOf, parseEnvironment, splitWords } from '../units.js';
+} from '../hosts/protocol.js';
 import { accessOf, isConfigFile } from './installation.js';
 import { releasePath } from './releases.js';
 import { asServiceUser, findAccount } from './service-user.js';

@@ -16,7 +16,7 @@ import {
   writeFileSync,
 } from 'node:fs';
 import { dirname } from 'node:path';
-import type { ProgramResult } from '../protocol.js';
+import type { ProgramResult } from '../hosts/protocol.js';
 
 const NOT_FOUND_STATUS = 127;
 

@@ -1,7 +1,7 @@
 // Reads and controls the units of a host.
 
 import { setTimeout as sleep } from 'node:timers/promises';
-import { type FileSet, type ServiceState, textIn, UNIT_DIRECTORY } from '../protocol.js';
+import { type FileSet, type ServiceState, textIn, UNIT_DIRECTORY } from '../hosts/protocol.js';
 import { listDirectory, outputOf, readText, runProgram } from './system.js';
 
 const POLL_MS = 250;

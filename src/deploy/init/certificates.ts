@@ -5,7 +5,7 @@ import 'reflect-metadata';
 import { createPrivateKey, KeyObject, subtle, X509Certificate } from 'node:crypto';
 import { isIP } from 'node:net';
 import * as x509 from '@peculiar/x509';
-import { CliError } from '../../cli/admin/errors.js';
+import { CliError } from '../../cli/frame/errors.js';
 
 /** PEM text. */
 export interface CertifiedKey {

@@ -4,7 +4,7 @@
 
 import { randomBytes } from 'node:crypto';
 import { z } from 'zod';
-import { CliError } from '../../cli/admin/errors.js';
+import { CliError } from '../../cli/frame/errors.js';
 import { packagePath } from '../../platform/process.js';
 import { createCa } from './certificates.js';
 import { type DeploymentDirectory, STATE_FILE } from './directory.js';

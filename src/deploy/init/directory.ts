@@ -12,7 +12,7 @@ import {
 } from 'node:fs';
 import { dirname, join } from 'node:path';
 import type { z } from 'zod';
-import { CliError, withCliError } from '../../cli/admin/errors.js';
+import { CliError, withCliError } from '../../cli/frame/errors.js';
 
 export const STATE_FILE = 'private/state.json';
 

@@ -1,6 +1,6 @@
 // Turns the arguments of `init` and its subcommands into entries of the inventory.
 
-import { CliError } from '../../cli/admin/errors.js';
+import { CliError } from '../../cli/frame/errors.js';
 import {
   type Inventory,
   type InventoryNode,

@@ -3,7 +3,7 @@
 import { isIP } from 'node:net';
 import { type Document, isMap, parseDocument } from 'yaml';
 import { z } from 'zod';
-import { CliError } from '../../cli/admin/errors.js';
+import { CliError } from '../../cli/frame/errors.js';
 
 export const INVENTORY_FILE = 'hosts.yaml';
 export const NODE_ROLES = ['voter', 'replica', 'mail'] as const;

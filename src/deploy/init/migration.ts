@@ -3,7 +3,7 @@
 
 import { packagePath } from '../../platform/process.js';
 import { atlasSettings } from '../../store/settings/atlas-settings.js';
-import { SHARED_DROP_INS } from '../units.js';
+import { SHARED_DROP_INS } from '../files/units.js';
 import type { DeploymentDirectory } from './directory.js';
 import { INVENTORY_FILE, Inventory, parseLogin } from './inventory.js';
 import { configNameOf, NodeConfig } from './node-config.js';

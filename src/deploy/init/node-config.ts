@@ -3,13 +3,13 @@
 
 import { type Document, isNode, isScalar, isSeq, parseDocument } from 'yaml';
 import { decodeTextLossily } from '../../base/text/text-encoding.js';
-import { CliError } from '../../cli/admin/errors.js';
+import { CliError } from '../../cli/frame/errors.js';
 import { type Endpoint, formatEndpoint, parseEndpoint } from '../../config/endpoint.js';
 import type { Peer } from '../../config/peers.js';
 import { InvalidValue } from '../../config/problem.js';
 import { atlasSettings } from '../../store/settings/atlas-settings.js';
-import { NodeSettings } from '../node-settings.js';
-import { configFileOf } from '../protocol.js';
+import { NodeSettings } from '../files/node-settings.js';
+import { configFileOf } from '../hosts/protocol.js';
 import type { DeploymentDirectory } from './directory.js';
 import { peerText, RAFT_PORT } from './templates.js';
 

@@ -1,5 +1,5 @@
 // Interfaces for streaming a member's snapshot and log into a backup. They have a local
-// implementation (replica/snapshots/data-copies.ts) and a remote one (cli/admin/remote-copy.ts).
+// implementation (replica/snapshots/data-copies.ts) and a remote one (cli/backup/remote-copy.ts).
 
 import type { LogPosition } from './moment.js';
 import type { SegmentRange } from './names.js';

@@ -3,7 +3,7 @@
 
 import { connect, type Server, type Socket } from 'node:net';
 import { setTimeout as pause } from 'node:timers/promises';
-import { probePrimary } from '../../cli/probe.js';
+import { probePrimary } from '../../programs/cluster/probe.js';
 import type { NodeProcess } from './node-process.js';
 import { HOST } from './protocol.js';
 

@@ -4,8 +4,8 @@ import type { ChildProcess } from 'node:child_process';
 import { rmSync, writeFileSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
 import { OperationalError } from '../../base/errors.js';
-import { type ChildSpec, spawnChild } from '../../cli/child.js';
-import { logTail } from '../../cli/data-directory.js';
+import { type ChildSpec, spawnChild } from '../../programs/cluster/child.js';
+import { logTail } from '../../programs/cluster/data-directory.js';
 import { ERROR_CODE, HOLD_FILE_VARIABLE } from './protocol.js';
 import type { Reaper } from './reaper.js';
 

@@ -10,8 +10,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import { OperationalError } from '../../base/errors.js';
-import type { ClusterPlan } from '../../cli/cluster-plan.js';
-import { isListening, probeSmtp, probeStore } from '../../cli/probe.js';
+import type { ClusterPlan } from '../../programs/cluster/cluster-plan.js';
+import { isListening, probeSmtp, probeStore } from '../../programs/cluster/probe.js';
 import { ReplyError } from '../../store/resp/pipeline.js';
 import type { HeliosOptions, MailQuery } from './api.js';
 import { writeOffset } from './clock-offset.js';
@@ -250,7 +250,7 @@ export class Supervisor implements SupervisorCalls {
 
   async #openInbox({ mailbox }: ClusterPlan): Promise<void> {
     if (mailbox === null) return;
-    const { openMailbox } = await import('../../cli/mailbox.js');
+    const { openMailbox } = await import('../../programs/cluster/mailbox.js');
     const { Inbox } = await import('./inbox.js');
     const inbox = new Inbox({
       acceptedIds: () => this.#smtpFiles.acceptedIds(),

@@ -8,8 +8,9 @@ import { hash, randomInt } from 'node:crypto';
 import type { Server } from 'node:net';
 import { join } from 'node:path';
 import { OperationalError } from '../../base/errors.js';
-import { bindPort } from '../../cli/bind-port.js';
-import type { ChildSpec } from '../../cli/child.js';
+import { packagePath } from '../../platform/process.js';
+import { bindPort } from '../../programs/cluster/bind-port.js';
+import type { ChildSpec } from '../../programs/cluster/child.js';
 import {
   type AtlasPlan,
   atlasSpec,
@@ -17,8 +18,7 @@ import {
   type Programs,
   type SmtpPlan,
   smtpSpec,
-} from '../../cli/cluster-plan.js';
-import { packagePath } from '../../platform/process.js';
+} from '../../programs/cluster/cluster-plan.js';
 import type { HeliosOptions } from './api.js';
 import { OFFSET_FILE_VARIABLE } from './clock-offset.js';
 import { ERROR_CODE, HOST } from './protocol.js';

@@ -5,7 +5,7 @@ import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
 import { CONFIG_IN_EFFECT } from '../../../src/base/reports/config-status.js';
-import { runCli, terminalOn } from '../../../src/cli/admin/program.js';
+import { runCli, terminalOn } from '../../../src/cli/frame/program.js';
 import { PolicyMetrics } from '../../../src/mail/policy/metrics.js';
 import { addConfigMetrics } from '../../../src/mail/telemetry/config-metrics.js';
 import { startAlone } from '../../harness/daemon.js';

@@ -5,16 +5,19 @@ import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, describe, expect, it } from 'vitest';
-import { planCluster } from '../../../src/cli/assign-ports.js';
+import { infoText } from '../../../src/config/show.js';
+import { planCluster } from '../../../src/programs/cluster/assign-ports.js';
 import {
   CLUSTER,
   type LocalClusterOptions,
   loadClusterOptions,
-} from '../../../src/cli/cluster-options.js';
-import { atlasSpec, smtpSpec } from '../../../src/cli/cluster-plan.js';
-import { prepareDataDirectory, resetDataDirectory } from '../../../src/cli/data-directory.js';
-import { readyScreen } from '../../../src/cli/screen.js';
-import { infoText } from '../../../src/config/show.js';
+} from '../../../src/programs/cluster/cluster-options.js';
+import { atlasSpec, smtpSpec } from '../../../src/programs/cluster/cluster-plan.js';
+import {
+  prepareDataDirectory,
+  resetDataDirectory,
+} from '../../../src/programs/cluster/data-directory.js';
+import { readyScreen } from '../../../src/programs/cluster/screen.js';
 
 const root = mkdtempSync(join(tmpdir(), 'helios-cluster-options-'));
 afterAll(() => rmSync(root, { recursive: true }));

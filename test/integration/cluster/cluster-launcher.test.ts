@@ -9,8 +9,9 @@ import { join, resolve } from 'node:path';
 import { afterEach, beforeAll, beforeEach, expect, it } from 'vitest';
 import { sleep } from '../../harness/waiting.js';
 
-const dist = resolve('dist/cli/cluster.js');
-const module = (name: string): string => JSON.stringify(resolve(`dist/cli/${name}.js`));
+const dist = resolve('dist/programs/cluster/cluster.js');
+const module = (name: string): string =>
+  JSON.stringify(resolve(`dist/programs/cluster/${name}.js`));
 let directory = '';
 let launcher: ChildProcess | null = null;
 let output = '';

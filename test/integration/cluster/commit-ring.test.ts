@@ -13,7 +13,7 @@ import {
 import { join } from 'node:path';
 import { Redis } from 'ioredis';
 import { beforeEach, expect, it, onTestFinished } from 'vitest';
-import { summarizeData } from '../../../src/deploy/data-summary.js';
+import { summarizeData } from '../../../src/deploy/restore/data-summary.js';
 import { PART_BYTES } from '../../../src/mail/queue/queue.js';
 import { incrName } from '../../../src/store/storage/manifest.js';
 import { RING_BYTES } from '../../../src/store/storage/ring/commit-ring.js';

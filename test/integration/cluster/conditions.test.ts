@@ -9,7 +9,7 @@ import {
   type MemberCondition,
 } from '../../../src/base/protocol/conditions.js';
 import { summaryOf } from '../../../src/dashboard/shell/summary.js';
-import { restartVerdict } from '../../../src/deploy/restart-gate.js';
+import { restartVerdict } from '../../../src/deploy/rollout/restart-gate.js';
 import { infoOf, peerFields } from '../../../src/diagnostics/cluster-view.js';
 import { listedMember, storeViewOf } from '../../../src/diagnostics/member-views.js';
 import type { Overview } from '../../../src/gateway/api-types.js';

@@ -5,7 +5,7 @@ import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'nod
 import { join } from 'node:path';
 import { Redis } from 'ioredis';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { probeStore } from '../../../src/cli/probe.js';
+import { probeStore } from '../../../src/programs/cluster/probe.js';
 import { Cluster } from '../../harness/cluster.js';
 import { type Daemon, startAlone } from '../../harness/daemon.js';
 import { ask } from '../../harness/resp-client.js';

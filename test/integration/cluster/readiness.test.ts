@@ -2,7 +2,7 @@
 // clients, which requires a quorum.
 
 import { afterEach, it } from 'vitest';
-import { probeStore } from '../../../src/cli/probe.js';
+import { probeStore } from '../../../src/programs/cluster/probe.js';
 import { allocateNodes, Cluster, peerList } from '../../harness/cluster.js';
 import { Daemon, memberFlags } from '../../harness/daemon.js';
 import { freePorts } from '../../harness/ports.js';

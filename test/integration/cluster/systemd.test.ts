@@ -14,7 +14,7 @@ import {
 } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, expect, it } from 'vitest';
-import { backupDirectoryDropIn, startDropIn } from '../../../src/deploy/units.js';
+import { backupDirectoryDropIn, startDropIn } from '../../../src/deploy/files/units.js';
 import { startAlone } from '../../harness/daemon.js';
 import { hasPrograms, run } from '../../harness/programs.js';
 import { REPOSITORY } from '../../harness/repository.js';

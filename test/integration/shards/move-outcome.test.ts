@@ -2,8 +2,8 @@
 
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import type { CliSession } from '../../../src/cli/admin/session.js';
-import { runRebalancer } from '../../../src/cli/admin/shards/rebalancer.js';
+import type { CliSession } from '../../../src/cli/frame/session.js';
+import { runRebalancer } from '../../../src/cli/shards/rebalancer.js';
 import { Cluster } from '../../harness/cluster.js';
 import { BUILD_UNDER_TEST, type Daemon } from '../../harness/daemon.js';
 import { type ProcessResult, run } from '../../harness/programs.js';

@@ -11,7 +11,7 @@ import timers from 'node:timers/promises';
 import * as zlib from 'node:zlib';
 import { build } from 'rolldown';
 import type { Endpoint } from '../../../src/config/endpoint.js';
-import type { DataPaths } from '../../../src/deploy/data-protocol.js';
+import type { DataPaths } from '../../../src/deploy/hosts/data-protocol.js';
 import { packagePath } from '../../../src/platform/process.js';
 import { DATA_FILE, summaryOf } from './data.js';
 import { ModelFiles } from './file-system.js';

@@ -2,8 +2,8 @@
 
 import { SLOTS } from '../../../src/base/protocol/key-slot.js';
 import { configStatusFields } from '../../../src/base/reports/config-status.js';
-import { NodeTimeoutError } from '../../../src/cli/admin/errors.js';
-import type { NodeAddress, NodeCredentials } from '../../../src/cli/admin/node-client.js';
+import { NodeTimeoutError } from '../../../src/cli/frame/errors.js';
+import type { NodeAddress, NodeCredentials } from '../../../src/cli/frame/node-client.js';
 import { atlasSettings } from '../../../src/store/settings/atlas-settings.js';
 import type { ModelDaemon } from './daemon.js';
 import type { ModelCluster, ModelSite } from './site.js';

@@ -3,14 +3,14 @@
 import { createHash } from 'node:crypto';
 import { featureLevelOf } from '../../../src/base/feature-levels.js';
 import { CONFIG_IN_EFFECT, type ConfigStatus } from '../../../src/base/reports/config-status.js';
-import { NodeSettings } from '../../../src/deploy/node-settings.js';
+import { NodeSettings } from '../../../src/deploy/files/node-settings.js';
 import {
   configFileOf,
   type FileSet,
   type ServiceName,
   textIn,
   USERS_FILE,
-} from '../../../src/deploy/protocol.js';
+} from '../../../src/deploy/hosts/protocol.js';
 import { atlasSettings } from '../../../src/store/settings/atlas-settings.js';
 import type { ModelHost } from './host.js';
 

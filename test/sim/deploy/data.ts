@@ -1,6 +1,6 @@
 // The data of a model cluster is a list of named writes. Its backups have real metadata.
 
-import type { DataSummary } from '../../../src/deploy/data-protocol.js';
+import type { DataSummary } from '../../../src/deploy/hosts/data-protocol.js';
 import { formatDescription } from '../../../src/store/backup/description.js';
 import type { TimedIndex } from '../../../src/store/backup/moment.js';
 import { backupName, DESCRIPTION, SNAPSHOT } from '../../../src/store/backup/names.js';

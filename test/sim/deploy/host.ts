@@ -1,6 +1,6 @@
 // A model of one machine: its files, its accounts and its systemd.
 
-import { configFileOf, SERVICES, type ServiceName } from '../../../src/deploy/protocol.js';
+import { configFileOf, SERVICES, type ServiceName } from '../../../src/deploy/hosts/protocol.js';
 import { atlasSettings } from '../../../src/store/settings/atlas-settings.js';
 import { RESTORE_MARKER_FILE } from '../../../src/store/storage/restore-mark.js';
 import { ModelDaemon } from './daemon.js';

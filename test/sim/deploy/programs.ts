@@ -2,7 +2,7 @@
 
 import { basename, dirname, resolve } from 'node:path';
 import { locationProblem } from '../../../src/base/addresses/backup-location.js';
-import type { ProgramResult, ServiceName } from '../../../src/deploy/protocol.js';
+import type { ProgramResult, ServiceName } from '../../../src/deploy/hosts/protocol.js';
 import { DESCRIPTION, isBackupName } from '../../../src/store/backup/names.js';
 import { ModelFiles } from './file-system.js';
 import type { ModelHost } from './host.js';

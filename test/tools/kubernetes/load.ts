@@ -1,7 +1,7 @@
 // Writes keys and sends mail through the Services, and checks that nothing acknowledged is lost.
 
 import assert from 'node:assert/strict';
-import { NodeClient, type NodeCredentials } from '../../../src/cli/admin/node-client.js';
+import { NodeClient, type NodeCredentials } from '../../../src/cli/frame/node-client.js';
 import { sendOne } from '../../e2e/smtp/client.js';
 import type { Sink } from '../../e2e/smtp/next-hop.js';
 import { eventually, sleep } from '../../harness/waiting.js';

@@ -98,7 +98,13 @@ function faultDrills(seed: number): Drill[] {
       }),
     ),
     ...inArea(
-      ['src/deploy', 'src/cli/restore', 'docs/deploy', 'docs/operate/backup.md'],
+      [
+        'src/deploy',
+        'src/cli/restore',
+        'src/mail/cli/restore',
+        'docs/deploy',
+        'docs/operate/backup.md',
+      ],
       tool('deploy', 55, { needs: [ROOT, OLD_BUILDS, DEBOOTSTRAP] }),
     ),
     ...inArea(
@@ -252,7 +258,7 @@ export function drills(seed: number): Drill[] {
     ...inArea([...MAIL_QUEUE, ...SMTP], benchmark('relay', 6)),
     ...inArea(['src/client/jobs'], benchmark('jobs', 4)),
     ...inArea(
-      ['src/cli/admin', 'src/client', 'src/gateway', 'src/mail', 'src/store/server'],
+      ['src/cli', 'src/client', 'src/gateway', 'src/mail', 'src/store/server'],
       tool('survey', 6, {
         env: serverOf('valkey-9'),
         needs: [VALKEY, ROOT, programs('postfix', 'opendkim', 'saslpasswd2')],

@@ -1,7 +1,6 @@
 // The output of --help and --help-all.
 
 import { describe, expect, it } from 'vitest';
-import { CLUSTER } from '../../../src/cli/cluster-options.js';
 import { helpText } from '../../../src/config/help.js';
 import { flagOf, type Program, type Rows } from '../../../src/config/setting.js';
 import { infoText } from '../../../src/config/show.js';
@@ -9,6 +8,7 @@ import { readCommand } from '../../../src/config/sources.js';
 import { POLICY } from '../../../src/mail/policy/settings.js';
 import { PROXY } from '../../../src/mail/proxy/settings.js';
 import { MAIL } from '../../../src/mail/settings/settings.js';
+import { CLUSTER } from '../../../src/programs/cluster/cluster-options.js';
 import { ATLASD } from '../../../src/store/settings/atlas-settings.js';
 
 const PROGRAMS: readonly Program<Rows>[] = [ATLASD, MAIL, PROXY, POLICY, CLUSTER];

@@ -1,14 +1,14 @@
 // Which copies of a deployment directory would undo a deployed change.
 
 import { describe, expect, it } from 'vitest';
-import { entriesOf } from '../../../src/deploy/file-entries.js';
+import { entriesOf } from '../../../src/deploy/files/file-entries.js';
 import {
   NO_HISTORY,
   undoneChanges,
   withInstalled,
   withOlderFiles,
-} from '../../../src/deploy/file-history.js';
-import type { FileHistory, Revision } from '../../../src/deploy/protocol.js';
+} from '../../../src/deploy/files/file-history.js';
+import type { FileHistory, Revision } from '../../../src/deploy/hosts/protocol.js';
 
 type Texts = Readonly<Record<string, string>>;
 

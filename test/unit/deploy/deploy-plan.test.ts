@@ -1,17 +1,17 @@
 // The plan of helios-cli deploy for each mode and each state of the hosts.
 
 import { describe, expect, it } from 'vitest';
+import type { HostFindings, SurveyedNode } from '../../../src/deploy/hosts/survey.js';
+import { planRelease } from '../../../src/deploy/release/release-plan.js';
 import {
   needsNoRestore,
   planShard,
   type RestoredShard,
   type ShardFacts,
-} from '../../../src/deploy/data-plan.js';
-import { planLines } from '../../../src/deploy/plan-text.js';
-import { planRelease } from '../../../src/deploy/release-plan.js';
+} from '../../../src/deploy/restore/data-plan.js';
+import { planLines } from '../../../src/deploy/rollout/plan-text.js';
+import { ownBackups } from '../../../src/deploy/rollout/uninstall.js';
 import type { DeployOptions } from '../../../src/deploy/run.js';
-import type { HostFindings, SurveyedNode } from '../../../src/deploy/survey.js';
-import { ownBackups } from '../../../src/deploy/uninstall.js';
 
 const OLD = '0.12.0-old';
 const OWN = '0.13.0-own';

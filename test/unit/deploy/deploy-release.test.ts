@@ -4,7 +4,7 @@ import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { gunzipSync } from 'node:zlib';
 import { expect, it, vi } from 'vitest';
-import { PackedRelease } from '../../../src/deploy/release.js';
+import { PackedRelease } from '../../../src/deploy/release/release.js';
 import * as ownPackage from '../../../src/platform/process.js';
 import { temporaryDirectory } from '../../harness/temporary-directory.js';
 

@@ -2,19 +2,19 @@
 
 import { describe, expect, it } from 'vitest';
 import { compareVersions } from '../../../src/base/text/versions.js';
-import { newerKeysIn, withLevelCap, withoutKeys } from '../../../src/deploy/config-edits.js';
-import { NodeSettings } from '../../../src/deploy/node-settings.js';
-import { chooseUserId } from '../../../src/deploy/preflight.js';
-import { textIn } from '../../../src/deploy/protocol.js';
-import { fallbackAfter } from '../../../src/deploy/release-plan.js';
-import { replicatedChanges } from '../../../src/deploy/replicated-settings.js';
-import { restartVerdict } from '../../../src/deploy/restart-gate.js';
+import { replicatedChanges } from '../../../src/deploy/cluster/replicated-settings.js';
+import { newerKeysIn, withLevelCap, withoutKeys } from '../../../src/deploy/files/config-edits.js';
+import { NodeSettings } from '../../../src/deploy/files/node-settings.js';
 import {
   directiveValues,
   parseEnvironment,
   processDirectivesOf,
   startDropIn,
-} from '../../../src/deploy/units.js';
+} from '../../../src/deploy/files/units.js';
+import { textIn } from '../../../src/deploy/hosts/protocol.js';
+import { fallbackAfter } from '../../../src/deploy/release/release-plan.js';
+import { chooseUserId } from '../../../src/deploy/rollout/preflight.js';
+import { restartVerdict } from '../../../src/deploy/rollout/restart-gate.js';
 import type { MemberView } from '../../../src/diagnostics/cluster-view.js';
 import { listedMember } from '../../../src/diagnostics/member-views.js';
 import { atlasSettings } from '../../../src/store/settings/atlas-settings.js';

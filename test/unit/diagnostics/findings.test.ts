@@ -1,7 +1,7 @@
 // Doctor findings that are hard to provoke on real nodes: low memory, mixed versions, corruption.
 
 import { describe, expect, it } from 'vitest';
-import { summary } from '../../../src/cli/admin/status.js';
+import { summary } from '../../../src/cli/monitoring/status.js';
 import { backupFindings } from '../../../src/diagnostics/backup-findings.js';
 import { certificateFindings } from '../../../src/diagnostics/certificate-findings.js';
 import type { MemberView, StoreView } from '../../../src/diagnostics/cluster-view.js';

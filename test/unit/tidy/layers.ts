@@ -37,6 +37,7 @@ export const MAY_IMPORT: Readonly<Record<string, string>> = {
     store/server/sharding/cluster-view store/replica/group service base platform observe`,
   'store/discovery': `store/replica store/settings client/connection ${SHARED}`,
   programs: `store/ gateway mail/diagnostics client/ service ${SHARED}`,
+  'programs/cluster': `cli ${SHARED}`,
   'client/platform': 'base platform',
   'client/calls': 'base platform client/jobs/store',
   'client/jobs': 'base platform client/calls',
@@ -46,6 +47,7 @@ export const MAY_IMPORT: Readonly<Record<string, string>> = {
   'client/connection': 'base platform observe client/calls client/jobs/store client/jobs/lua',
   mail: MAIL,
   'mail/diagnostics': `mail diagnostics ${MAIL}`,
+  'mail/cli': `mail cli diagnostics store/backup store/settings ${MAIL}`,
   'mail/node': `mail ${MAIL}`,
   'mail/proxy': `mail mail/node ${MAIL}`,
   'mail/policy': `mail mail/node ${MAIL}`,
@@ -61,11 +63,11 @@ export const MAY_IMPORT: Readonly<Record<string, string>> = {
   dashboard: `base/reports/ base/protocol/internal-names base/text/quantities
     base/protocol/sealed-request gateway/api-types mail/history/history-types
     mail/queue/mail-entry mail/list-types`,
-  deploy: `cli client/calls store/backup store/settings diagnostics mail ${MAIL}`,
-  cli: `deploy client/calls store/backup store/settings diagnostics mail mail/diagnostics ${MAIL}`,
+  deploy: `cli mail/cli client/calls store/backup store/settings diagnostics mail ${MAIL}`,
+  cli: `deploy mail/cli mail/diagnostics client/calls store/backup store/settings diagnostics mail ${MAIL}`,
   testing: `client/platform client/jobs store/machine store/server/commands/registry store/lua store/resp base
     platform`,
-  'testing/cluster': `cli client/jobs/subscribers client/limits/counter-versions
+  'testing/cluster': `programs/cluster client/jobs/subscribers client/limits/counter-versions
     store/resp/pipeline
     mail/address/domains mail/message/message-head mail/queue-layout base platform`,
 };
@@ -79,16 +81,21 @@ const EXCEPTIONS: Readonly<Record<string, string>> = {
   // These entry points wrap the bundled programs, and import only their types.
   'testing/cluster/store-node': 'programs/atlasd/program',
   'testing/cluster/mail-node': 'mail/node/main mail/api/sending-api service/response',
-  'cli/admin/backup-keys': 'store/platform',
+  // Users' copies of the Dockerfile and the compose file name these two paths.
+  'cli/health': 'programs/cluster/probe',
+  'cli/mailbox-daemon': 'programs/cluster/mailbox',
+  'cli/backup/backup-keys': 'store/platform',
   // Restores a backup without a node.
   'cli/restore/': `store/platform store/replica/boot/restore store/replica/boot/key-history
     store/server/commands/registry store/storage/storage-errors store/storage/rdb/dump
     store/keyspace store/machine/machine store/machine/replay/protected-keys
     store/commands/keys/flushed-lists`,
+  // Reads mail data from a loaded backup.
+  'mail/cli/restore/': `store/keyspace store/machine/machine store/commands/keys/flushed-lists`,
   // Marks a data directory as unfinished while it copies a restore to a host.
-  'deploy/host-data': 'store/storage/restore-mark',
+  'deploy/restore/host-data': 'store/storage/restore-mark',
   // Reads which cluster a data directory belongs to, and its last write.
-  'deploy/data-summary': 'store/storage',
+  'deploy/restore/data-summary': 'store/storage',
   // Reads the data of other servers.
   'cli/import/': 'store/platform store/storage store/keyspace store/commands store/resp',
 };
@@ -163,7 +170,7 @@ const MAIL_PARTS = [
   /^status\//,
   /^diagnostics\//,
   /^node\//,
-  /^(?:proxy\/|policy\/|(?:exports|shared-mail)\.ts)/,
+  /^(?:cli\/|proxy\/|policy\/|(?:exports|shared-mail)\.ts)/,
 ];
 
 /** The folders whose parts are layered too. */

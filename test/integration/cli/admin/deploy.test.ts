@@ -4,11 +4,11 @@
 import { mkdirSync, readdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
-import { readProfile } from '../../../../src/cli/admin/profile.js';
-import { summarizeData } from '../../../../src/deploy/data-summary.js';
-import { findMismatch } from '../../../../src/deploy/named-cluster.js';
-import { closePorts, openPort, probePort } from '../../../../src/deploy/port-probe.js';
-import { describePath, newerDataIn } from '../../../../src/deploy/restore-source.js';
+import { readProfile } from '../../../../src/cli/frame/profile.js';
+import { findMismatch } from '../../../../src/deploy/cluster/named-cluster.js';
+import { closePorts, openPort, probePort } from '../../../../src/deploy/hosts/port-probe.js';
+import { summarizeData } from '../../../../src/deploy/restore/data-summary.js';
+import { describePath, newerDataIn } from '../../../../src/deploy/restore/restore-source.js';
 import { RESTORE_MARKER_FILE } from '../../../../src/store/storage/restore-mark.js';
 import { startAlone } from '../../../harness/daemon.js';
 import { freePort } from '../../../harness/ports.js';

@@ -4,9 +4,9 @@ import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node
 import { dirname, join } from 'node:path';
 import { beforeEach, expect, it } from 'vitest';
 import { parse } from 'yaml';
+import { readNodeFolders } from '../../../../src/deploy/files/node-folder.js';
+import { textIn } from '../../../../src/deploy/hosts/protocol.js';
 import { DeploymentDirectory } from '../../../../src/deploy/init/directory.js';
-import { readNodeFolders } from '../../../../src/deploy/node-folder.js';
-import { textIn } from '../../../../src/deploy/protocol.js';
 import { temporaryDirectory } from '../../../harness/temporary-directory.js';
 import { cli } from '../run-cli.js';
 

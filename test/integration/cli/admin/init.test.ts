@@ -15,7 +15,7 @@ import {
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { parse } from 'yaml';
-import { newBackupKey } from '../../../../src/cli/admin/backup-keys.js';
+import { newBackupKey } from '../../../../src/cli/backup/backup-keys.js';
 import { createCa } from '../../../../src/deploy/init/certificates.js';
 import { Deployment } from '../../../../src/deploy/init/deployment.js';
 import { DeploymentDirectory } from '../../../../src/deploy/init/directory.js';

@@ -4,9 +4,9 @@ import { once } from 'node:events';
 import { type AddressInfo, createServer, Socket } from 'node:net';
 import { setTimeout as pause } from 'node:timers/promises';
 import { expect, it, onTestFinished, vi } from 'vitest';
-import { CliError, UnreachableError } from '../../../../src/cli/admin/errors.js';
-import { NodeClient } from '../../../../src/cli/admin/node-client.js';
-import { isTimeout } from '../../../../src/cli/admin/session.js';
+import { CliError, UnreachableError } from '../../../../src/cli/frame/errors.js';
+import { NodeClient } from '../../../../src/cli/frame/node-client.js';
+import { isTimeout } from '../../../../src/cli/frame/session.js';
 import { systemClock } from '../../../../src/platform/time/clock.js';
 import { freePort } from '../../../harness/ports.js';
 

@@ -3,11 +3,11 @@
 import { rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
-import { readProfile } from '../../../../src/cli/admin/profile.js';
-import { terminalOn } from '../../../../src/cli/admin/program.js';
-import { ClusterProbe, type LiveNode } from '../../../../src/deploy/cluster-probe.js';
-import type { NodeFolder } from '../../../../src/deploy/node-folder.js';
-import { NodeSettings } from '../../../../src/deploy/node-settings.js';
+import { readProfile } from '../../../../src/cli/frame/profile.js';
+import { terminalOn } from '../../../../src/cli/frame/program.js';
+import { ClusterProbe, type LiveNode } from '../../../../src/deploy/cluster/cluster-probe.js';
+import type { NodeFolder } from '../../../../src/deploy/files/node-folder.js';
+import { NodeSettings } from '../../../../src/deploy/files/node-settings.js';
 import { listKeys } from '../../../../src/mail/list-keys.js';
 import { sendOne } from '../../../e2e/smtp/client.js';
 import { endProcess, registeredPorts, spawnNode, testYaml } from '../../../e2e/smtp/node.js';

@@ -3,7 +3,7 @@
 import { readdirSync, renameSync, rmSync, statSync, truncateSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it, onTestFinished } from 'vitest';
-import { newBackupKey } from '../../../../src/cli/admin/backup-keys.js';
+import { newBackupKey } from '../../../../src/cli/backup/backup-keys.js';
 import { listBackups, type StoredBackup } from '../../../../src/store/backup/catalogue.js';
 import { Directory } from '../../../../src/store/backup/directory.js';
 import { SNAPSHOT, storedName } from '../../../../src/store/backup/names.js';

@@ -1,7 +1,7 @@
 // The backups that `deploy` takes, checks and restores.
 
 import { expect, it, vi } from 'vitest';
-import * as keys from '../../../../src/cli/admin/backup-keys.js';
+import * as keys from '../../../../src/cli/backup/backup-keys.js';
 import { cli } from '../../../integration/cli/run-cli.js';
 import { DATA_FILE, withWrite } from '../data.js';
 import {

@@ -2,7 +2,7 @@
 
 import { cpSync, rmSync } from 'node:fs';
 import { expect, it, vi } from 'vitest';
-import { allFindings } from '../../../../src/cli/admin/all-findings.js';
+import { allFindings } from '../../../../src/cli/monitoring/all-findings.js';
 import { writeModelBackup } from '../data.js';
 import {
   NEW,

@@ -1,7 +1,7 @@
 // Upgrades of hosts that are below the floor of a rolling upgrade. Each test follows the advice.
 
 import { expect, it, vi } from 'vitest';
-import * as floor from '../../../../src/deploy/upgrade-floor.js';
+import * as floor from '../../../../src/deploy/release/upgrade-floor.js';
 import { NEW, OLD, Operator, RESTORED, WITH_MAIL } from '../operator.js';
 
 const OLDER = '0.11.0';

@@ -2,7 +2,7 @@
 
 import { expect, it } from 'vitest';
 import { splitAdvice } from '../../../../src/base/reports/advice-commands.js';
-import { wrapText } from '../../../../src/cli/admin/table.js';
+import { wrapText } from '../../../../src/cli/frame/table.js';
 
 it.each([
   'Run <helios-cli init replace a=NEW-HOST>, then <helios-cli deploy --keep-release>.',

@@ -1,8 +1,8 @@
 // What operators see of the scheduler's pauses and paces, with its scripts on an in-memory store.
 
 import { expect, it, onTestFinished } from 'vitest';
-import { overviewLines } from '../../../../../src/cli/admin/mail-destinations.js';
 import { Cluster } from '../../../../../src/client/coordination/cluster.js';
+import { overviewLines } from '../../../../../src/mail/cli/queue/destinations.js';
 import {
   type DeliveryFeedback,
   SlotStore,
