@@ -2,7 +2,7 @@
 
 import { join } from 'node:path';
 import type { Redis } from 'ioredis';
-import { afterAll, beforeAll, expect, it } from 'vitest';
+import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
 import { type Daemon, startAlone } from '../harness/daemon.js';
 import { authUser } from '../harness/smtp-user.js';
 import { temporaryDirectory } from '../harness/temporary-directory.js';
@@ -105,6 +105,16 @@ it('deletes all data of the login, and none of another', async () => {
   const fields = (await redis.hkeys(sealed)).filter((field) => field.includes('shopshop'));
   expect(fields).toEqual(['removed:login:shopshop']);
   expect(await keysMentioning('bankbank')).toEqual(expect.arrayContaining(kept));
+}, 60_000);
+
+it('deletes all data of the login in a store that stays full', async () => {
+  await setUpLogin('fullfull');
+  await redis.config('SET', 'maxmemory-policy', 'noeviction', 'maxmemory', '1');
+  onTestFinished(async () => void (await redis.config('SET', 'maxmemory', '0')));
+  await expect(redis.set('probe', '1')).rejects.toThrow(/^OOM/);
+  const result = await smtp('logins', 'remove', 'fullfull', '--purge');
+  expect(result).toMatchObject({ code: 0, error: '' });
+  expect(await keysMentioning('fullfull')).toEqual(['helios:mail:{cluster}:lists:sealed']);
 }, 60_000);
 
 it.each([

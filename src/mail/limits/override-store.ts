@@ -13,6 +13,7 @@ import * as lua from '../lua/texts.js';
 const CHANGES_KEPT = 20;
 
 const putOverride = script('limits_override', lua.putOverride, { CHANGES_KEPT });
+const forgetChanges = script('limits_forget_changes', lua.forgetOverrideChanges);
 
 export type OverrideName = Pick<Override, 'limit' | 'target'>;
 
@@ -59,8 +60,7 @@ export class OverrideStore {
 
   /** Erases the log of changes, which names their targets. Nodes then read all overrides. */
   async forgetChanges(): Promise<void> {
-    if ((await this.version()) === null) return;
-    await this.#store.command('hset', this.#key, 'version', this.#newNonce());
+    await this.#store.script(forgetChanges, [this.#key], [this.#newNonce()]);
   }
 
   #newNonce(): string {

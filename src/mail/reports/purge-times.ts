@@ -2,13 +2,17 @@
 // mail must not bring data back, least of all for another customer who has got the same name.
 
 import { createHash } from 'node:crypto';
+import { script } from '../../client/jobs/lua.js';
 import { type JobStore, storeTime } from '../../client/jobs/store.js';
 import { type LoginScope, loginScopeOf } from '../address/login-scope.js';
 import { mailKeys } from '../keys.js';
+import * as lua from '../lua/texts.js';
 import { TOKEN_LIFETIME_MS } from '../message/report-token.js';
 
 /** Allows for a delivery that was in progress, and for the nodes' clocks. */
 const KEEP_MS = TOKEN_LIFETIME_MS + 86_400_000;
+
+const notePurge = script('note_purge', lua.notePurge);
 
 export class PurgeTimes {
   readonly #store: JobStore;
@@ -22,7 +26,7 @@ export class PurgeTimes {
   /** Call once the nodes accept no more mail from the login. */
   async note(login: LoginScope): Promise<void> {
     const now = await storeTime(this.#store);
-    await this.#store.command('set', this.#keyOf(login), now, 'PX', KEEP_MS);
+    await this.#store.script(notePurge, [this.#keyOf(login)], [now, KEEP_MS]);
   }
 
   async isPurgedSince(user: string, acceptedAt: number): Promise<boolean> {
