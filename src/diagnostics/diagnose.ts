@@ -10,10 +10,18 @@ import { certificateFindings } from './certificate-findings.js';
 import type { StoreView } from './cluster-view.js';
 import { storeConfigFindings } from './config-findings.js';
 import { withFittingAdvice } from './deployed-advice.js';
-import { type Finding, findingsIn } from './findings.js';
+import { isForming } from './failures.js';
+import type { Finding } from './findings.js';
+import { MEMBER_CHECKS, unexplained } from './member-findings.js';
 import { placementFindings } from './placement-findings.js';
 import { recoveryFindings } from './recovery-findings.js';
+import { RESOURCE_CHECKS } from './resource-findings.js';
 import { scriptFindings } from './script-findings.js';
+import { VERSION_CHECKS } from './version-findings.js';
+
+const CHECKS = [...MEMBER_CHECKS, ...RESOURCE_CHECKS, ...VERSION_CHECKS];
+
+export const CHECK_COUNT = CHECKS.length;
 
 /** What a product adds to `doctor`. Its keys begin with `namespace`. */
 export interface ProductChecks {
@@ -54,6 +62,15 @@ export function diagnose(
     ...scriptFindings(view),
     ...shardStatus,
   ];
-  found.sort((a, b) => Number(b.level === 'problem') - Number(a.level === 'problem'));
-  return withFittingAdvice(view, found);
+  return withFittingAdvice(view, found.sort(problemsFirst));
+}
+
+export function findingsIn(view: StoreView): Finding[] {
+  const all = CHECKS.flatMap((check) => check(view));
+  if (!isForming(view)) all.push(...view.members.flatMap((member) => unexplained(member, all)));
+  return all.sort(problemsFirst);
+}
+
+function problemsFirst(a: Finding, b: Finding): number {
+  return Number(b.level === 'problem') - Number(a.level === 'problem');
 }

@@ -1,8 +1,8 @@
 // `events`: prints cluster changes, detected by polling the members every second.
 
 import type { MemberView, StoreView } from '../../diagnostics/cluster-view.js';
+import { findingsIn } from '../../diagnostics/diagnose.js';
 import { isUp } from '../../diagnostics/failures.js';
-import { findingsIn } from '../../diagnostics/findings.js';
 import { stateOf } from '../../diagnostics/member-views.js';
 import { systemClock } from '../../platform/time/clock.js';
 import { pause } from '../../platform/time/deadline.js';

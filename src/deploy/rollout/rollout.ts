@@ -4,7 +4,7 @@
 import { assert } from '../../base/assert.js';
 import { CliError } from '../../cli/frame/errors.js';
 import { isTimeout } from '../../cli/frame/session.js';
-import { checkJoinRequest } from '../../diagnostics/findings.js';
+import { checkJoinRequest } from '../../diagnostics/member-findings.js';
 import type { LiveNode } from '../cluster/cluster-probe.js';
 import type { RestartOptions, RollbackResult } from '../hosts/protocol.js';
 import { levelOf } from '../release/release-plan.js';

@@ -5,8 +5,7 @@ import { summary } from '../../../src/cli/monitoring/status.js';
 import { backupFindings } from '../../../src/diagnostics/backup-findings.js';
 import { certificateFindings } from '../../../src/diagnostics/certificate-findings.js';
 import type { MemberView, StoreView } from '../../../src/diagnostics/cluster-view.js';
-import { diagnose } from '../../../src/diagnostics/diagnose.js';
-import { findingsIn } from '../../../src/diagnostics/findings.js';
+import { diagnose, findingsIn } from '../../../src/diagnostics/diagnose.js';
 import { placementFindings } from '../../../src/diagnostics/placement-findings.js';
 
 function member(id: string, info: Readonly<Record<string, string | number>>): MemberView {
