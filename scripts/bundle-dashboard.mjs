@@ -1,6 +1,6 @@
 // Bundles the dashboard into one script and one style sheet. `npm run check` checks its types.
 
-import { copyFileSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { copyFileSync, globSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { buildBundles } from './bundler.mjs';
 import { noticeOf, packagesOf } from './notices.mjs';
 
@@ -19,7 +19,7 @@ function notices({ moduleIds }) {
 rmSync(TARGET, { recursive: true, force: true });
 await buildBundles('dashboard', [
   {
-    input: `${SOURCE}/main.tsx`,
+    input: 'src/programs/dashboard/main.tsx',
     platform: 'browser',
     tsconfig: `${SOURCE}/tsconfig.json`,
     output: { file: `${TARGET}/main.js`, minify: true, postFooter: notices },
@@ -28,17 +28,12 @@ await buildBundles('dashboard', [
 
 // Later sheets take precedence, so those of the views come last.
 const sheets = new Set([
-  'style.css',
-  'components/components.css',
-  ...readdirSync(SOURCE, { recursive: true })
-    .filter((name) => name.endsWith('.css'))
-    .sort(),
+  `${SOURCE}/style.css`,
+  `${SOURCE}/components/components.css`,
+  ...globSync('src/**/dashboard/**/*.css').sort(),
 ]);
-const styles = [...sheets].map((name) => read(`${SOURCE}/${name}`));
-writeFileSync(
-  `${TARGET}/style.css`,
-  [read('node_modules/uplot/dist/uPlot.min.css'), ...styles].join('\n'),
-);
+const styles = ['node_modules/uplot/dist/uPlot.min.css', ...sheets].map(read);
+writeFileSync(`${TARGET}/style.css`, styles.join('\n'));
 
 for (const name of ['page.html', 'icon.svg'])
   copyFileSync(`${SOURCE}/${name}`, `${TARGET}/${name}`);

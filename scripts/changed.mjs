@@ -49,7 +49,8 @@ if (touches('src/')) {
   const cache = 'node_modules/.cache/source.tsbuildinfo';
   commands.push(['tsc', '-p', 'tsconfig.build.json', '--noEmit', '--tsBuildInfoFile', cache]);
 }
-if (touches('src/dashboard/')) commands.push(['tsc', '-p', 'src/dashboard', '--noEmit']);
+if (changed.some((file) => /^src\/(?:\w+\/)?dashboard\//.test(file)))
+  commands.push(['tsc', '-p', 'src/dashboard', '--noEmit']);
 if (tests.length > 0)
   commands.push([
     'env',

@@ -51,7 +51,7 @@ export function requestOf(name: ActionName, input: Readonly<Record<string, unkno
     delete body[field];
     return encodeURIComponent(String(input[field]));
   });
-  // gateway/routes/mail-queue.ts says why these have their own paths.
+  // mail/routes/queue.ts says why these have their own paths.
   const isByLogin = path.startsWith('v1/mail/queue/') && 'login' in body;
   return { method, path: isByLogin ? `${path}/by-login` : path, body };
 }

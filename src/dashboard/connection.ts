@@ -29,7 +29,7 @@ export function hasStatus(error: unknown, ...statuses: readonly number[]): boole
 }
 
 class ApiConnection {
-  /** The last valid mail token (mail/sealed-changes.tsx). It is kept only in memory. */
+  /** The last valid mail token (mail/dashboard/sealed-changes.tsx). It is kept only in memory. */
   mailToken = '';
 
   /** Rejects with an ApiError, or with another error if no member answers. */

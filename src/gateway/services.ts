@@ -1,6 +1,7 @@
 // The services that route handlers share.
 
 import type { ProductChecks } from '../diagnostics/diagnose.js';
+import { MailQueues } from '../mail/routes/queue-listings.js';
 import type { Logger } from '../observe/logger.js';
 import type { Entropy } from '../platform/crypto/entropy.js';
 import { Metrics } from '../store/metrics/metrics.js';
@@ -16,7 +17,6 @@ import { Doctor } from './diagnosis/doctor.js';
 import { Events } from './events.js';
 import { clusterHistory } from './history.js';
 import { JobQueues } from './job-queues.js';
-import { MailQueues } from './mail-queues.js';
 import { clusterOverview } from './overview.js';
 import { rebalanceStatus } from './sharding.js';
 

@@ -20,6 +20,7 @@ export const compiledSource: Plugin = {
     const path = resolve(dirname(importer), name);
     // dist/ keeps the output of deleted files, and has the dashboard only as a bundle.
     if (!path.startsWith(SOURCE) || !existsSync(path.replace(/js$/, 'ts'))) return null;
-    return path.startsWith(`${SOURCE}dashboard/`) ? null : COMPILED + path.slice(SOURCE.length);
+    const file = path.slice(SOURCE.length);
+    return file.includes('dashboard/') ? null : COMPILED + file;
   },
 };

@@ -1,5 +1,11 @@
 // The list of all HTTP routes.
 
+import { mailHistoryRoutes } from '../../mail/routes/history.js';
+import { limitRoutes } from '../../mail/routes/limits.js';
+import { mailListRoutes } from '../../mail/routes/lists.js';
+import { mailRoutes } from '../../mail/routes/nodes.js';
+import { mailOverrideRoutes } from '../../mail/routes/overrides.js';
+import { mailQueueRoutes } from '../../mail/routes/queue.js';
 import type { Route } from '../route.js';
 import { activityRoutes } from './activity.js';
 import { adminRoutes } from './admin.js';
@@ -10,12 +16,6 @@ import { documentRoutes } from './documents.js';
 import { jobRoutes } from './jobs.js';
 import { keyRoutes } from './keys.js';
 import { kvRoutes } from './kv.js';
-import { limitRoutes } from './limits.js';
-import { mailRoutes } from './mail.js';
-import { mailHistoryRoutes } from './mail-history.js';
-import { mailListRoutes } from './mail-lists.js';
-import { mailOverrideRoutes } from './mail-overrides.js';
-import { mailQueueRoutes } from './mail-queue.js';
 import { queueRoutes } from './queues.js';
 import { rebalanceRoutes } from './rebalance.js';
 import { scheduleRoutes } from './schedules.js';

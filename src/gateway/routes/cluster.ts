@@ -1,6 +1,7 @@
 // RivetQ-compatible cluster routes. Any node accepts changes.
 
 import { z } from 'zod';
+import { namespace } from '../../mail/routes/nodes.js';
 import { HttpError } from '../../platform/http/http.js';
 import { eventStream } from '../../service/response.js';
 import type { Server } from '../../store/server/server.js';
@@ -9,7 +10,6 @@ import { membersOf } from '../member-view.js';
 import { changeMembers } from '../membership.js';
 import { type Route, route } from '../route.js';
 import { shardingOf } from '../sharding.js';
-import { namespace } from './mail.js';
 
 const readSpec = { method: 'GET', permission: 'raft.status' } as const;
 

@@ -1,12 +1,12 @@
-// Carries a sealed request (base/protocol/sealed-request.ts) through the store to one mail node, and its
+// Carries a sealed request (../base/sealed-request.ts) through the store to one mail node, and its
 // reply back. The request is a field of the reserved key, which the nodes poll anyway, so sending
 // one needs the same store permissions as helios-cli. The first node to create the request's answer
 // key runs the request. That key outlives the request's validity, so no request runs twice.
 
-import { SEALED_TEXT } from '../../base/protocol/sealed-request.js';
 import { writeEvenIfFull } from '../../client/jobs/full-store.js';
 import { entropyOf, type JobStore } from '../../client/jobs/store.js';
 import { pause } from '../../platform/time/deadline.js';
+import { SEALED_TEXT } from '../base/sealed-request.js';
 import { listKeys } from '../list-keys.js';
 import { secretIdsOf } from '../lists/followers.js';
 import { type ListAccess, runningNodes } from './list-access.js';

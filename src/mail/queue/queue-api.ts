@@ -1,5 +1,5 @@
 // The mail queue's HTTP API: parameters, limits, responses and errors. Two route tables expose it
-// under their released paths: mail/status/queue-routes.ts and gateway/routes/mail-queue.ts.
+// under their released paths: mail/status/queue-routes.ts and mail/routes/queue.ts.
 
 import { z } from 'zod';
 import { parseDuration } from '../../config/duration.js';

@@ -5,14 +5,6 @@
 import { z } from 'zod';
 import { OperationalError, reasonOf } from '../../base/errors.js';
 import { isErrorReply } from '../../base/protocol/error-replies.js';
-import {
-  claimOf,
-  type MailNodeReply,
-  type MailNodeRequest,
-  openText,
-  SEALED_TEXT,
-  sealText,
-} from '../../base/protocol/sealed-request.js';
 import { StoreUnavailableError } from '../../client/connection/store.js';
 import { lookAtCluster } from '../../client/coordination/cluster.js';
 import type { JobStore } from '../../client/jobs/store.js';
@@ -24,6 +16,14 @@ import { Router } from '../../service/router.js';
 import { RefusedChangeError } from '../admin/refusal.js';
 import { REQUEST_SKEW_MS_MAX, type RelayedRequest, takeRequest } from '../admin/relay.js';
 import { secretIdOfClaim, tokenFor } from '../admin/token.js';
+import {
+  claimOf,
+  type MailNodeReply,
+  type MailNodeRequest,
+  openText,
+  SEALED_TEXT,
+  sealText,
+} from '../base/sealed-request.js';
 import type { SealedStore } from '../lists/sealed-store.js';
 import type { SharedLists } from '../lists/shared-lists.js';
 import type { RequestAuditor } from './audit.js';

@@ -2,7 +2,7 @@
 
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
-import { claimOf, sealText } from '../../../src/base/protocol/sealed-request.js';
+import { claimOf, sealText } from '../../../src/mail/base/sealed-request.js';
 import { FlushMarkers } from '../../../src/mail/lists/flush-markers.js';
 import { SuppressionStore } from '../../../src/mail/lists/suppression-store.js';
 import { Cluster } from '../../harness/cluster.js';

@@ -108,7 +108,13 @@ function faultDrills(seed: number): Drill[] {
       tool('deploy', 55, { needs: [ROOT, OLD_BUILDS, DEBOOTSTRAP] }),
     ),
     ...inArea(
-      ['src/dashboard', 'src/gateway'],
+      [
+        'src/dashboard',
+        'src/gateway',
+        'src/mail/dashboard',
+        'src/mail/routes',
+        'src/programs/dashboard',
+      ],
       tool('dashboard', 4, { needs: [programs('chromium')] }),
     ),
     ...inArea(

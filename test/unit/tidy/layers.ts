@@ -4,6 +4,8 @@ const SHARED = 'base platform observe config';
 const BELOW_REPLICA = `store/resp store/raft store/keyspace store/lua store/commands store/storage
   store/machine store/backup store/peer store/settings ${SHARED}`;
 const MAIL = `client/coordination client/jobs client/connection client/limits service ${SHARED}`;
+/** What browsers may load, and the types of the HTTP API. */
+const BROWSER = `base/reports/ base/protocol/internal-names base/text/quantities gateway/api-types`;
 
 /** By layer: the other layers, or single files of them, that it may import. */
 export const MAY_IMPORT: Readonly<Record<string, string>> = {
@@ -48,21 +50,17 @@ export const MAY_IMPORT: Readonly<Record<string, string>> = {
   mail: MAIL,
   'mail/diagnostics': `mail diagnostics ${MAIL}`,
   'mail/cli': `mail cli diagnostics store/backup store/settings ${MAIL}`,
+  'mail/routes': `mail gateway store/server ${MAIL} client/calls`,
   'mail/node': `mail ${MAIL}`,
   'mail/proxy': `mail mail/node ${MAIL}`,
   'mail/policy': `mail mail/node ${MAIL}`,
   diagnostics: 'client/jobs/store base platform',
   gateway: `client/calls client/coordination client/jobs store/server store/keyspace store/machine/audit-log
     store/machine/acl/users store/resp store/replica/group store/metrics store/settings
-    mail/queue/login-counts
-    mail/queue/backlog mail/queue/queue-api mail/queue/queue-control mail/queue/queue-scan
-    mail/history/history-api mail/history/query mail/lists/summaries mail/lists/followers
-    mail/admin/ mail/limits/override-store mail/lists/suppression-store mail/address/login-scope diagnostics
-    mail/address/suppression-entry mail/limits/usage service ${SHARED}`,
-  // Only types, which a browser does not load.
-  dashboard: `base/reports/ base/protocol/internal-names base/text/quantities
-    base/protocol/sealed-request gateway/api-types mail/history/history-types
-    mail/queue/mail-entry mail/list-types`,
+    mail mail/routes diagnostics service ${SHARED}`,
+  dashboard: `mail/queue/mail-entry ${BROWSER}`,
+  'mail/dashboard': `dashboard mail/base/ ${BROWSER}`,
+  'programs/dashboard': 'dashboard mail/dashboard',
   deploy: `cli mail/cli client/calls store/backup store/settings diagnostics mail ${MAIL}`,
   cli: `deploy mail/cli mail/diagnostics client/calls store/backup store/settings diagnostics mail ${MAIL}`,
   testing: `client/platform client/jobs store/machine store/server/commands/registry store/lua store/resp base
@@ -143,7 +141,7 @@ const SERVER_PARTS = [
 
 /** The parts of mail/, from the bottom up. */
 const MAIL_PARTS = [
-  /^(?:lua\/|platform\/|(?:keys|list-file|list-keys|list-types|queue-layout|reply-causes|smtp-reply)\.ts)/,
+  /^(?:(?:base|lua|platform)\/|(?:keys|list-file|list-keys|list-types|queue-layout|reply-causes|smtp-reply)\.ts)/,
   /^address\//,
   /^message\//,
   /^history\//,
@@ -169,6 +167,8 @@ const MAIL_PARTS = [
   /^api\//,
   /^status\//,
   /^diagnostics\//,
+  /^routes\//,
+  /^dashboard\//,
   /^node\//,
   /^(?:cli\/|proxy\/|policy\/|(?:exports|shared-mail)\.ts)/,
 ];

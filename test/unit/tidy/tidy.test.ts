@@ -178,7 +178,7 @@ const MAY_USE_SYSTEM = [
   /^src\/(?:cli|deploy|programs\/cluster)\//,
   /^src\/testing\/cluster\//,
   // Runs in a browser.
-  /^src\/dashboard\//,
+  /\/dashboard\//,
   // Reads the file named by -config, before anything else exists.
   /^src\/config\/sources\.ts$/,
   // Log files, log timestamps, the metrics listener.
@@ -232,7 +232,7 @@ describe('modules outside platform/', () => {
 
 /** The parts of mail/ that the mail simulator does not run. Paths are relative to src/mail/. */
 const NOT_SIMULATED = [
-  /^(?:cli|platform|proxy|policy|status|settings|receive\/adapter)\//,
+  /^(?:cli|platform|proxy|policy|status|routes|dashboard|settings|receive\/adapter)\//,
   // The entry points, and what they pass to a node.
   /^(?:node\/main|shared-mail|telemetry\/mail-log-lines)\.ts$/,
   // TLS, and what only works over it: DANE and OAuth.

@@ -1,24 +1,24 @@
 // Serves the mail queue to the HTTP API. Commands run as the caller, so they need the same
 // permissions as in helios-cli. Message listings are expensive, so they are cached.
 
-import { callPathOf } from '../client/calls/call-path.js';
-import { evaluate, type JobStore } from '../client/jobs/store.js';
-import type { SummarySide } from '../mail/queue/domain-ages.js';
+import { callPathOf } from '../../client/calls/call-path.js';
+import { evaluate, type JobStore } from '../../client/jobs/store.js';
+import type { ApiCaller } from '../../gateway/access/authentication.js';
+import { CachedValue } from '../../gateway/cached-value.js';
+import type { DataClient } from '../../gateway/data-client.js';
+import { untilReadable } from '../../gateway/group-calls.js';
+import { LocalReads } from '../../gateway/local-reads.js';
+import type { Server } from '../../store/server/server.js';
+import type { SummarySide } from '../queue/domain-ages.js';
 import type {
   DestinationOverview,
   DestinationPage,
   DomainPage,
   MailPage,
   MailState,
-} from '../mail/queue/mail-entry.js';
-import { type MailFilter, QueueControl } from '../mail/queue/queue-control.js';
-import { QueueScan } from '../mail/queue/queue-scan.js';
-import type { Server } from '../store/server/server.js';
-import type { ApiCaller } from './access/authentication.js';
-import { CachedValue } from './cached-value.js';
-import type { DataClient } from './data-client.js';
-import { untilReadable } from './group-calls.js';
-import { LocalReads } from './local-reads.js';
+} from '../queue/mail-entry.js';
+import { type MailFilter, QueueControl } from '../queue/queue-control.js';
+import { QueueScan } from '../queue/queue-scan.js';
 
 /** A request for the mail queue in one namespace. */
 export interface MailCall {

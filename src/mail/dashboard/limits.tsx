@@ -1,10 +1,10 @@
 // Recent rate limit rejections by mail nodes, Postfix servers and job queues.
 
+import { Card, Empty, Loaded } from '../../dashboard/components/card.js';
+import { Table, type TableColumn } from '../../dashboard/components/table.js';
+import { count } from '../../dashboard/format.js';
+import { useApi } from '../../dashboard/shell/polling.js';
 import type { Refusals } from '../../gateway/api-types.js';
-import { Card, Empty, Loaded } from '../components/card.js';
-import { Table, type TableColumn } from '../components/table.js';
-import { count } from '../format.js';
-import { useApi } from '../shell/polling.js';
 
 const SOURCE_LABELS = { mail: 'Mail nodes', postfix: 'Postfix', jobs: 'Job queue' } as const;
 

@@ -1,12 +1,12 @@
 // The sending domains that the mail nodes share, and the forms that change them.
 
-import type { CheckedDomain, DnsCheck } from '../../mail/list-types.js';
-import { Copyable } from '../components/advice.js';
-import { Button } from '../components/controls.js';
-import type { TableColumn } from '../components/table.js';
-import { Badge } from '../components/values.js';
-import type { Tone } from '../format.js';
-import { useSession } from '../shell/session.js';
+import { Copyable } from '../../dashboard/components/advice.js';
+import { Button } from '../../dashboard/components/controls.js';
+import type { TableColumn } from '../../dashboard/components/table.js';
+import { Badge } from '../../dashboard/components/values.js';
+import type { Tone } from '../../dashboard/format.js';
+import { useSession } from '../../dashboard/shell/session.js';
+import type { CheckedDomain, DnsCheck } from '../list-types.js';
 import { confirmSealedChange } from './sealed-changes.js';
 import { SharedList, timeOr } from './shared-list.js';
 

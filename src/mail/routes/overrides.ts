@@ -2,16 +2,16 @@
 
 import { z } from 'zod';
 import { actionText } from '../../base/reports/audit-text.js';
+import { type Route, route } from '../../gateway/route.js';
 import {
   configuredLimits,
   overridesOfLogin,
   removeOverride,
   setOverride,
-} from '../../mail/admin/overrides.js';
-import { loginField } from '../../mail/history/history-api.js';
-import { OverrideStore } from '../../mail/limits/override-store.js';
-import { type Route, route } from '../route.js';
-import { namespace, refusedLogin } from './mail.js';
+} from '../admin/overrides.js';
+import { loginField } from '../history/history-api.js';
+import { OverrideStore } from '../limits/override-store.js';
+import { namespace, refusedLogin } from './nodes.js';
 
 const PATH = '/v1/mail/overrides';
 

@@ -1,5 +1,14 @@
 // How mail stands with each destination, and where queued mail is going.
 
+import { Command } from '../../dashboard/components/advice.js';
+import { Card, Empty, Loaded } from '../../dashboard/components/card.js';
+import { Button } from '../../dashboard/components/controls.js';
+import { Pager, usePages } from '../../dashboard/components/pager.js';
+import { Table, type TableColumn } from '../../dashboard/components/table.js';
+import { Badge } from '../../dashboard/components/values.js';
+import { age, count, pluralize, relativeTime, sum } from '../../dashboard/format.js';
+import { useApi } from '../../dashboard/shell/polling.js';
+import { linkTo, withQuery } from '../../dashboard/shell/url.js';
 import type {
   DestinationPage,
   DestinationReport,
@@ -8,16 +17,7 @@ import type {
   DomainSummary,
   OutcomeCounts,
   WarmUpBudget,
-} from '../../mail/queue/mail-entry.js';
-import { Command } from '../components/advice.js';
-import { Card, Empty, Loaded } from '../components/card.js';
-import { Button } from '../components/controls.js';
-import { Pager, usePages } from '../components/pager.js';
-import { Table, type TableColumn } from '../components/table.js';
-import { Badge } from '../components/values.js';
-import { age, count, pluralize, relativeTime, sum } from '../format.js';
-import { useApi } from '../shell/polling.js';
-import { linkTo, withQuery } from '../shell/url.js';
+} from '../queue/mail-entry.js';
 import { SCAN_SIZE, SCAN_TIMEOUT_MS } from './mail-actions.js';
 
 const DESTINATIONS_SHOWN = 25;

@@ -1,15 +1,15 @@
 // The gateway's routes for the mail history API (mail/history/history-api.ts).
 
 import { z } from 'zod';
+import { type Route, route } from '../../gateway/route.js';
 import {
   hoursField,
   loginField,
   searchFields,
   searchHistory,
   showHistory,
-} from '../../mail/history/history-api.js';
-import { type Route, route } from '../route.js';
-import { namespace, refusedLogin } from './mail.js';
+} from '../history/history-api.js';
+import { namespace, refusedLogin } from './nodes.js';
 
 const readSpec = { method: 'GET', permission: 'hget' } as const;
 

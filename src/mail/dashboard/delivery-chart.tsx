@@ -1,14 +1,14 @@
 // Charts of delivered, deferred and bounced mail: of all logins, or of one.
 
-import type { HistoryBucket, HistoryCounts } from '../../mail/history/history-types.js';
-import type { LoginStats, LoginStatsPage } from '../../mail/queue/mail-entry.js';
-import { Card, Loaded } from '../components/card.js';
-import { Chart } from '../components/chart.js';
-import { type Choices, Tabs } from '../components/controls.js';
-import { count, duration, rate, sum } from '../format.js';
-import { setParams, useUrl } from '../shell/navigation.js';
-import { useApi } from '../shell/polling.js';
-import { withQuery } from '../shell/url.js';
+import { Card, Loaded } from '../../dashboard/components/card.js';
+import { Chart } from '../../dashboard/components/chart.js';
+import { type Choices, Tabs } from '../../dashboard/components/controls.js';
+import { count, duration, rate, sum } from '../../dashboard/format.js';
+import { setParams, useUrl } from '../../dashboard/shell/navigation.js';
+import { useApi } from '../../dashboard/shell/polling.js';
+import { withQuery } from '../../dashboard/shell/url.js';
+import type { HistoryBucket, HistoryCounts } from '../history/history-types.js';
+import type { LoginStats, LoginStatsPage } from '../queue/mail-entry.js';
 
 type DeliveryBucket = Pick<HistoryBucket, 'at' | 'delivered' | 'deferred' | 'bounced'>;
 

@@ -1,17 +1,17 @@
 // A list that the mail nodes share, with its search, its pages and a button that adds an item.
 
 import type { ComponentChildren } from 'preact';
+import { Card, Empty, Loaded } from '../../dashboard/components/card.js';
+import { SearchForm, SearchInput } from '../../dashboard/components/controls.js';
+import { Pager, usePages } from '../../dashboard/components/pager.js';
+import { Table, type TableColumn } from '../../dashboard/components/table.js';
+import { Time } from '../../dashboard/components/values.js';
+import { count, shortList } from '../../dashboard/format.js';
+import { useUrl } from '../../dashboard/shell/navigation.js';
+import { useApi } from '../../dashboard/shell/polling.js';
+import { withQuery } from '../../dashboard/shell/url.js';
 import type { MailNode } from '../../gateway/api-types.js';
-import type { ListPage } from '../../mail/list-types.js';
-import { Card, Empty, Loaded } from '../components/card.js';
-import { SearchForm, SearchInput } from '../components/controls.js';
-import { Pager, usePages } from '../components/pager.js';
-import { Table, type TableColumn } from '../components/table.js';
-import { Time } from '../components/values.js';
-import { count, shortList } from '../format.js';
-import { useUrl } from '../shell/navigation.js';
-import { useApi } from '../shell/polling.js';
-import { withQuery } from '../shell/url.js';
+import type { ListPage } from '../list-types.js';
 
 interface ListProps<Item> {
   readonly title: string;

@@ -1,8 +1,8 @@
 // The Mail view.
 
-import { Sections, type ViewSection } from '../components/controls.js';
-import { LimitLookup } from '../components/limit-lookup.js';
-import { useUrl } from '../shell/navigation.js';
+import { Sections, type ViewSection } from '../../dashboard/components/controls.js';
+import { LimitLookup } from '../../dashboard/components/limit-lookup.js';
+import { useUrl } from '../../dashboard/shell/navigation.js';
 import { DeliveryChart, LoginDeliveryChart } from './delivery-chart.js';
 import { Destinations } from './destinations.js';
 import { Domains } from './domains.js';

@@ -1,15 +1,15 @@
 // The suppressed recipients, and the forms that add and remove them.
 
-import type { Suppression } from '../../mail/list-types.js';
-import { Button } from '../components/controls.js';
-import { confirmAction, showResult } from '../components/dialog.js';
-import type { TableColumn } from '../components/table.js';
-import { Time } from '../components/values.js';
-import { api } from '../connection.js';
-import { count } from '../format.js';
-import { useUrl } from '../shell/navigation.js';
-import { notify } from '../shell/notification.js';
-import { useSession } from '../shell/session.js';
+import { Button } from '../../dashboard/components/controls.js';
+import { confirmAction, showResult } from '../../dashboard/components/dialog.js';
+import type { TableColumn } from '../../dashboard/components/table.js';
+import { Time } from '../../dashboard/components/values.js';
+import { api } from '../../dashboard/connection.js';
+import { count } from '../../dashboard/format.js';
+import { useUrl } from '../../dashboard/shell/navigation.js';
+import { notify } from '../../dashboard/shell/notification.js';
+import { useSession } from '../../dashboard/shell/session.js';
+import type { Suppression } from '../list-types.js';
 import { ADDRESS_HINT } from './mail-actions.js';
 import { SharedList, timeOr } from './shared-list.js';
 

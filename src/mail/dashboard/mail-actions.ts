@@ -1,9 +1,9 @@
 // Actions on queued mail, the same as in `helios-cli queue`.
 
-import type { ActionName } from '../actions.js';
-import type { Action, SearchFilter } from '../components/work-list.js';
-import { api } from '../connection.js';
-import { notify } from '../shell/notification.js';
+import type { ActionName } from '../../dashboard/actions.js';
+import type { Action, SearchFilter } from '../../dashboard/components/work-list.js';
+import { api } from '../../dashboard/connection.js';
+import { notify } from '../../dashboard/shell/notification.js';
 
 export const WAITING_STATES = 'active,incoming,deferred,hold';
 /** A longer timeout, for requests that may scan many messages. */

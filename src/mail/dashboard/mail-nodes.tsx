@@ -1,14 +1,14 @@
 // The mail nodes, and their maintenance mode.
 
+import { Card, Empty, Loaded } from '../../dashboard/components/card.js';
+import { Button } from '../../dashboard/components/controls.js';
+import { confirmAction } from '../../dashboard/components/dialog.js';
+import { Table, type TableColumn } from '../../dashboard/components/table.js';
+import { api } from '../../dashboard/connection.js';
+import { age, bytes, count, relativeTime } from '../../dashboard/format.js';
+import { useApi } from '../../dashboard/shell/polling.js';
+import { useSession } from '../../dashboard/shell/session.js';
 import type { MailNode } from '../../gateway/api-types.js';
-import { Card, Empty, Loaded } from '../components/card.js';
-import { Button } from '../components/controls.js';
-import { confirmAction } from '../components/dialog.js';
-import { Table, type TableColumn } from '../components/table.js';
-import { api } from '../connection.js';
-import { age, bytes, count, relativeTime } from '../format.js';
-import { useApi } from '../shell/polling.js';
-import { useSession } from '../shell/session.js';
 
 function stateText({ state, silent_since: since }: MailNode): string {
   if (since === undefined) return state;

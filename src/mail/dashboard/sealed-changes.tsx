@@ -2,16 +2,21 @@
 // store only relays it to a mail node, and sees neither the token, nor a password or key.
 
 import type { ComponentChildren } from 'preact';
+import { Command } from '../../dashboard/components/advice.js';
+import {
+  type Confirmation,
+  confirmAction,
+  type Field,
+  showResult,
+} from '../../dashboard/components/dialog.js';
+import { api } from '../../dashboard/connection.js';
 import {
   claimOf,
   type MailNodeReply,
   type MailNodeRequest,
   openText,
   sealText,
-} from '../../base/protocol/sealed-request.js';
-import { Command } from '../components/advice.js';
-import { type Confirmation, confirmAction, type Field, showResult } from '../components/dialog.js';
-import { api } from '../connection.js';
+} from '../base/sealed-request.js';
 
 type Values = Readonly<Record<string, string>>;
 

@@ -1,7 +1,16 @@
 // The gateway's routes for the mail queue API (mail/queue/queue-api.ts).
 
 import { z } from 'zod';
-import { loginField } from '../../mail/history/history-api.js';
+import type { IdPage } from '../../gateway/api-types.js';
+import {
+  cursorSchema,
+  IDS_BODY_MAX,
+  IDS_PER_REQUEST_MAX,
+  idListSchema,
+} from '../../gateway/counted-ids.js';
+import { type Route, route } from '../../gateway/route.js';
+import { HttpError } from '../../platform/http/http.js';
+import { loginField } from '../history/history-api.js';
 import {
   changeMatching,
   changeMessages,
@@ -10,7 +19,7 @@ import {
   limitField,
   showMessage,
   summaryByField,
-} from '../../mail/queue/queue-api.js';
+} from '../queue/queue-api.js';
 import {
   bulkFilterOf,
   changeText,
@@ -18,13 +27,9 @@ import {
   MAIL_CHANGES,
   MAIL_STATES,
   type MailChange,
-} from '../../mail/queue/queue-control.js';
-import { QueueScan } from '../../mail/queue/queue-scan.js';
-import { HttpError } from '../../platform/http/http.js';
-import type { IdPage } from '../api-types.js';
-import { cursorSchema, IDS_BODY_MAX, IDS_PER_REQUEST_MAX, idListSchema } from '../counted-ids.js';
-import { type Route, route } from '../route.js';
-import { namespace, refusedLogin } from './mail.js';
+} from '../queue/queue-control.js';
+import { QueueScan } from '../queue/queue-scan.js';
+import { namespace, refusedLogin } from './nodes.js';
 
 const filterShape = { namespace, ...filterFields };
 const scanShape = {

@@ -10,12 +10,12 @@ import {
 import { policyPrefix, sumRefusals } from '../../client/coordination/refusals.js';
 import type { ClusterNode } from '../../client/coordination/view.js';
 import { RECENT_MINUTES } from '../../client/jobs/lua.js';
-import { loginField } from '../../mail/history/history-api.js';
-import { readLoginStats } from '../../mail/queue/login-counts.js';
-import { limitField } from '../../mail/queue/queue-api.js';
+import type { MailNode, Refusals } from '../../gateway/api-types.js';
+import { type Call, type Route, route } from '../../gateway/route.js';
 import { HttpError } from '../../platform/http/http.js';
-import type { MailNode, Refusals } from '../api-types.js';
-import { type Call, type Route, route } from '../route.js';
+import { loginField } from '../history/history-api.js';
+import { readLoginStats } from '../queue/login-counts.js';
+import { limitField } from '../queue/queue-api.js';
 
 export const namespace = z
   .string()

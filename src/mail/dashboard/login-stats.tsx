@@ -1,13 +1,13 @@
 // What each login has sent and what became of it, in total or by day.
 
-import type { LoginCounts, LoginStatsPage } from '../../mail/queue/mail-entry.js';
-import { Card, Empty, Loaded } from '../components/card.js';
-import { SearchForm, SearchInput } from '../components/controls.js';
-import { Table, type TableColumn } from '../components/table.js';
-import { count } from '../format.js';
-import { linkWith, useUrl } from '../shell/navigation.js';
-import { useApi } from '../shell/polling.js';
-import { withQuery } from '../shell/url.js';
+import { Card, Empty, Loaded } from '../../dashboard/components/card.js';
+import { SearchForm, SearchInput } from '../../dashboard/components/controls.js';
+import { Table, type TableColumn } from '../../dashboard/components/table.js';
+import { count } from '../../dashboard/format.js';
+import { linkWith, useUrl } from '../../dashboard/shell/navigation.js';
+import { useApi } from '../../dashboard/shell/polling.js';
+import { withQuery } from '../../dashboard/shell/url.js';
+import type { LoginCounts, LoginStatsPage } from '../queue/mail-entry.js';
 
 const LOGINS_SHOWN = 50;
 const POLLING = { everyMs: 30_000, timeoutMs: 10_000 };

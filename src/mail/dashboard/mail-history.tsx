@@ -1,27 +1,27 @@
 // Searches the mail history, and shows a timeline for each recipient of a message.
 
-import type {
-  HistoryPage,
-  MailEvent,
-  MailEventType,
-  MessageHistory,
-  RecipientOutcome,
-} from '../../mail/history/history-types.js';
-import { Card, Empty, Loaded } from '../components/card.js';
+import { Card, Empty, Loaded } from '../../dashboard/components/card.js';
 import {
   Button,
   type Choices,
   SearchForm,
   SearchInput,
   SearchSelect,
-} from '../components/controls.js';
-import { Drawer } from '../components/dialog.js';
-import { Table, type TableColumn } from '../components/table.js';
-import { Badge, type FactRows, Facts, Time } from '../components/values.js';
-import { bytes, dateAndTime, shortList, type Tone } from '../format.js';
-import { linkWith, setParams, useUrl } from '../shell/navigation.js';
-import { useApi } from '../shell/polling.js';
-import { withQuery } from '../shell/url.js';
+} from '../../dashboard/components/controls.js';
+import { Drawer } from '../../dashboard/components/dialog.js';
+import { Table, type TableColumn } from '../../dashboard/components/table.js';
+import { Badge, type FactRows, Facts, Time } from '../../dashboard/components/values.js';
+import { bytes, dateAndTime, shortList, type Tone } from '../../dashboard/format.js';
+import { linkWith, setParams, useUrl } from '../../dashboard/shell/navigation.js';
+import { useApi } from '../../dashboard/shell/polling.js';
+import { withQuery } from '../../dashboard/shell/url.js';
+import type {
+  HistoryPage,
+  MailEvent,
+  MailEventType,
+  MessageHistory,
+  RecipientOutcome,
+} from '../history/history-types.js';
 import { LOGIN_LABEL, SCAN_TIMEOUT_MS } from './mail-actions.js';
 
 const PATH = 'v1/mail/history';

@@ -1,13 +1,13 @@
 // The mail limits, their overrides, and the forms that change the overrides.
 
-import type { ConfiguredLimit, Override } from '../../mail/list-types.js';
-import { Card, Empty, Loaded } from '../components/card.js';
-import { Button } from '../components/controls.js';
-import { confirmAction, type Field } from '../components/dialog.js';
-import { Table, type TableColumn } from '../components/table.js';
-import { api } from '../connection.js';
-import { useApi } from '../shell/polling.js';
-import { useSession } from '../shell/session.js';
+import { Card, Empty, Loaded } from '../../dashboard/components/card.js';
+import { Button } from '../../dashboard/components/controls.js';
+import { confirmAction, type Field } from '../../dashboard/components/dialog.js';
+import { Table, type TableColumn } from '../../dashboard/components/table.js';
+import { api } from '../../dashboard/connection.js';
+import { useApi } from '../../dashboard/shell/polling.js';
+import { useSession } from '../../dashboard/shell/session.js';
+import type { ConfiguredLimit, Override } from '../list-types.js';
 
 const columns: readonly TableColumn<Override>[] = [
   { name: 'Limit', cell: ({ limit }) => limit },

@@ -1,10 +1,10 @@
 // Routes that show and reset what a client, user or key has used of a rate limit.
 
 import { z } from 'zod';
-import { LimitUsages, resetActionText, UsageQueryError } from '../../mail/limits/usage.js';
+import { type Call, type Route, route } from '../../gateway/route.js';
 import { HttpError } from '../../platform/http/http.js';
-import { type Call, type Route, route } from '../route.js';
-import { namespace } from './mail.js';
+import { LimitUsages, resetActionText, UsageQueryError } from '../limits/usage.js';
+import { namespace } from './nodes.js';
 
 const input = z.object({
   name: z.string().min(1).describe('The name of a mail limit or a RateLimiter'),

@@ -5,14 +5,14 @@
 // which polls only while the component is mounted and the browser tab is visible.
 
 import { render } from 'preact';
-import { ActivityPage } from './activity/activity-page.js';
-import { ClusterPage } from './cluster/cluster-page.js';
-import { JobsPage } from './jobs/jobs-page.js';
-import { KeysPage } from './keys/keys-page.js';
-import { MailPage } from './mail/mail-page.js';
-import { OverviewPage } from './overview/overview-page.js';
-import { App, type DashboardView } from './shell/app.js';
-import { redeemLoginCode } from './shell/login.js';
+import { ActivityPage } from '../../dashboard/activity/activity-page.js';
+import { ClusterPage } from '../../dashboard/cluster/cluster-page.js';
+import { JobsPage } from '../../dashboard/jobs/jobs-page.js';
+import { KeysPage } from '../../dashboard/keys/keys-page.js';
+import { OverviewPage } from '../../dashboard/overview/overview-page.js';
+import { App, type DashboardView } from '../../dashboard/shell/app.js';
+import { redeemLoginCode } from '../../dashboard/shell/login.js';
+import { MailPage } from '../../mail/dashboard/mail-page.js';
 
 const VIEWS: readonly DashboardView[] = [
   { name: 'overview', title: 'Overview', Page: OverviewPage },

@@ -2,23 +2,23 @@
 // changes of logins and domains to a mail node.
 
 import { z } from 'zod';
-import { SEALED_TEXT } from '../../base/protocol/sealed-request.js';
 import { actionText } from '../../base/reports/audit-text.js';
 import { lookAtCluster } from '../../client/coordination/cluster.js';
 import { nullIfDenied } from '../../client/jobs/store.js';
-import { NO_LOGIN } from '../../mail/address/login-scope.js';
-import { EVERYBODY, SUPPRESSION_SOURCES } from '../../mail/address/suppression-entry.js';
-import type { ListAccess } from '../../mail/admin/list-access.js';
-import { relayRequest } from '../../mail/admin/relay.js';
-import { parseAddresses, prepareSuppressing } from '../../mail/admin/suppressions.js';
-import { loginField } from '../../mail/history/history-api.js';
-import { parseQueryTime } from '../../mail/history/query.js';
-import { ListSummaries } from '../../mail/lists/summaries.js';
-import { SuppressionStore } from '../../mail/lists/suppression-store.js';
+import { nameOf } from '../../gateway/access/roles.js';
+import { type Call, type Route, route } from '../../gateway/route.js';
 import { HttpError } from '../../platform/http/http.js';
-import { nameOf } from '../access/roles.js';
-import { type Call, type Route, route } from '../route.js';
-import { namespace, refusedLogin } from './mail.js';
+import { NO_LOGIN } from '../address/login-scope.js';
+import { EVERYBODY, SUPPRESSION_SOURCES } from '../address/suppression-entry.js';
+import type { ListAccess } from '../admin/list-access.js';
+import { relayRequest } from '../admin/relay.js';
+import { parseAddresses, prepareSuppressing } from '../admin/suppressions.js';
+import { SEALED_TEXT } from '../base/sealed-request.js';
+import { loginField } from '../history/history-api.js';
+import { parseQueryTime } from '../history/query.js';
+import { ListSummaries } from '../lists/summaries.js';
+import { SuppressionStore } from '../lists/suppression-store.js';
+import { namespace, refusedLogin } from './nodes.js';
 
 type ListCall = Call<{ readonly namespace: string }>;
 

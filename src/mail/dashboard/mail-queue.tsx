@@ -1,24 +1,24 @@
 // The mail queue, and the details of a queued message.
 
-import type { MailDetails, MailEntry, MailPage } from '../../mail/queue/mail-entry.js';
-import { Card, Empty } from '../components/card.js';
+import { Card, Empty } from '../../dashboard/components/card.js';
 import {
   Button,
   type Choices,
   SearchForm,
   SearchInput,
   SearchSelect,
-} from '../components/controls.js';
-import { Pager, usePages } from '../components/pager.js';
-import { useLimit } from '../components/show-more.js';
-import type { TableColumn } from '../components/table.js';
-import { Badge, type FactRows, Facts, TextBlock } from '../components/values.js';
-import { WorkDrawer, WorkList } from '../components/work-list.js';
-import { listIds } from '../counted.js';
-import { age, bytes, count, pluralize, relativeTime, shortList } from '../format.js';
-import { linkWith, useUrl } from '../shell/navigation.js';
-import { useApi } from '../shell/polling.js';
-import { linkTo, withQuery } from '../shell/url.js';
+} from '../../dashboard/components/controls.js';
+import { Pager, usePages } from '../../dashboard/components/pager.js';
+import { useLimit } from '../../dashboard/components/show-more.js';
+import type { TableColumn } from '../../dashboard/components/table.js';
+import { Badge, type FactRows, Facts, TextBlock } from '../../dashboard/components/values.js';
+import { WorkDrawer, WorkList } from '../../dashboard/components/work-list.js';
+import { listIds } from '../../dashboard/counted.js';
+import { age, bytes, count, pluralize, relativeTime, shortList } from '../../dashboard/format.js';
+import { linkWith, useUrl } from '../../dashboard/shell/navigation.js';
+import { useApi } from '../../dashboard/shell/polling.js';
+import { linkTo, withQuery } from '../../dashboard/shell/url.js';
+import type { MailDetails, MailEntry, MailPage } from '../queue/mail-entry.js';
 import {
   ADDRESS_HINT,
   download,
