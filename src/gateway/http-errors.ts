@@ -2,10 +2,10 @@
 
 import { OperationalError } from '../base/errors.js';
 import { isOutOfConnections } from '../base/protocol/error-replies.js';
+import { RefusedChangeError } from '../base/refused-change.js';
 import { StoreUnavailableError } from '../client/calls/store-errors.js';
 import { EnqueueLimitedError } from '../client/jobs/jobs.js';
 import { ConfigError } from '../config/problem.js';
-import { RefusedChangeError } from '../mail/admin/refusal.js';
 import { HttpError } from '../platform/http/http.js';
 import { ReplyError } from '../store/resp/pipeline.js';
 import { RefusedError } from '../store/server/sharding/link.js';

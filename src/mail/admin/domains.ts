@@ -2,6 +2,7 @@
 
 import { isIP } from 'node:net';
 import { reasonOf } from '../../base/errors.js';
+import { RefusedChangeError } from '../../base/refused-change.js';
 import { parseDomainEntry } from '../address/domains.js';
 import { registeredDomain } from '../address/registered-domain.js';
 import type { DnsCheck, SendingDomain } from '../list-types.js';
@@ -35,7 +36,6 @@ import {
   removeRecord,
   type SealedAccess,
 } from './list-access.js';
-import { RefusedChangeError } from './refusal.js';
 
 /** Leaves room for the selector within the 253 characters of a DNS name. */
 const DOMAIN_NAME = /^(?=.{1,225}$)(?:[^.]{1,63}\.)+[^.]{1,63}$/;

@@ -1,13 +1,13 @@
 // What a change of the shared lists works with, and the checks that it will reach the mail nodes.
 
 import { isErrorReply } from '../../base/protocol/error-replies.js';
+import { RefusedChangeError } from '../../base/refused-change.js';
 import type { ClusterNode } from '../../client/coordination/view.js';
 import type { JobStore } from '../../client/jobs/store.js';
 import type { Clock } from '../../platform/time/clock.js';
 import { FlushMarkers, type MarkedList } from '../lists/flush-markers.js';
 import { listFactsOf, secretIdsOf } from '../lists/followers.js';
 import { LIST_KINDS, type ListKind, type SealedStore } from '../lists/sealed-store.js';
-import { RefusedChangeError } from './refusal.js';
 
 export interface ListAccess {
   readonly store: JobStore;

@@ -1,5 +1,6 @@
 // The changes of the SMTP logins that all mail nodes share.
 
+import { RefusedChangeError } from '../../base/refused-change.js';
 import type { ClusterNode } from '../../client/coordination/view.js';
 import { InvalidValue } from '../../config/problem.js';
 import { pause } from '../../platform/time/deadline.js';
@@ -27,7 +28,6 @@ import {
   type SealedAccess,
 } from './list-access.js';
 import { purgeLogin } from './purge.js';
-import { RefusedChangeError } from './refusal.js';
 
 const LOGIN_NAME = /^[\p{L}\p{N}_][\p{L}\p{M}\p{N}_.@+=-]{0,127}$/u;
 const SENDERS_MAX = 100;

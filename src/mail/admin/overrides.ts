@@ -1,6 +1,7 @@
 // The changes of rate limit overrides, which all mail nodes and policy servers share.
 
 import { isIP } from 'node:net';
+import { RefusedChangeError } from '../../base/refused-change.js';
 import type { ClusterNode } from '../../client/coordination/view.js';
 import type { JobStore } from '../../client/jobs/store.js';
 import { InvalidValue } from '../../config/problem.js';
@@ -12,7 +13,6 @@ import { runningLimits } from '../limits/stored-counters.js';
 import { ruleText } from '../limits/usage.js';
 import type { ConfiguredLimit, Override } from '../list-types.js';
 import { mayMatchLogin } from './known-logins.js';
-import { RefusedChangeError } from './refusal.js';
 
 /** The limits that can be overridden, by name. A limit on which the nodes differ appears twice. */
 export async function configuredLimits(

@@ -3,6 +3,7 @@
 // one needs the same store permissions as helios-cli. The first node to create the request's answer
 // key runs the request. That key outlives the request's validity, so no request runs twice.
 
+import { RefusedChangeError } from '../../base/refused-change.js';
 import { writeEvenIfFull } from '../../client/jobs/full-store.js';
 import { entropyOf, type JobStore } from '../../client/jobs/store.js';
 import { pause } from '../../platform/time/deadline.js';
@@ -10,7 +11,6 @@ import { SEALED_TEXT } from '../base/sealed-request.js';
 import { listKeys } from '../list-keys.js';
 import { secretIdsOf } from '../lists/followers.js';
 import { type ListAccess, runningNodes } from './list-access.js';
-import { RefusedChangeError } from './refusal.js';
 import { secretIdOfClaim } from './token.js';
 
 export interface RelayedRequest {

@@ -1,5 +1,6 @@
 // Changes the shared settings, and tells which programs do not follow them.
 
+import { RefusedChangeError } from '../../base/refused-change.js';
 import { lookAtCluster } from '../../client/coordination/cluster.js';
 import { policyPrefix } from '../../client/coordination/refusals.js';
 import type { ClusterNode } from '../../client/coordination/view.js';
@@ -23,7 +24,6 @@ import {
   runningNodes,
   type SealedAccess,
 } from './list-access.js';
-import { RefusedChangeError } from './refusal.js';
 
 const REVISIONS_KEPT = 10;
 

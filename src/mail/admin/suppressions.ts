@@ -1,12 +1,12 @@
 // The checks before an operator adds suppressions.
 
+import { RefusedChangeError } from '../../base/refused-change.js';
 import { type LoginScope, NO_LOGIN } from '../address/login-scope.js';
 import { parseAddress } from '../address/mailbox.js';
 import { EVERYBODY } from '../address/suppression-entry.js';
 import { checksSuppressions } from '../lists/followers.js';
 import { mayMatchLogin, unconfirmedLogins } from './known-logins.js';
 import { type ListAccess, markList, runningNodes, warnOfNodes } from './list-access.js';
-import { RefusedChangeError } from './refusal.js';
 
 export function parseAddresses(words: readonly string[]): string[] {
   return words.map((word) => {

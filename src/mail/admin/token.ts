@@ -1,8 +1,8 @@
 // A mail token lets its holder change logins and domains through a mail node, but decrypts no
 // record. It is `<secret ID>.<expiry>.<name>.<MAC>`, signed with lists.secret, and is not stored.
 
+import { RefusedChangeError } from '../../base/refused-change.js';
 import { prepareAdding, type SealedAccess } from './list-access.js';
-import { RefusedChangeError } from './refusal.js';
 
 type TokenSigner = Pick<SealedAccess, 'sealed' | 'namespace'>;
 

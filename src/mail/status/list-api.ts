@@ -5,6 +5,7 @@
 import { z } from 'zod';
 import { OperationalError, reasonOf } from '../../base/errors.js';
 import { isErrorReply } from '../../base/protocol/error-replies.js';
+import { RefusedChangeError } from '../../base/refused-change.js';
 import { StoreUnavailableError } from '../../client/connection/store.js';
 import { lookAtCluster } from '../../client/coordination/cluster.js';
 import type { JobStore } from '../../client/jobs/store.js';
@@ -13,7 +14,6 @@ import { HttpError, type HttpRequest, type HttpResponse } from '../../platform/h
 import type { Clock } from '../../platform/time/clock.js';
 import { json } from '../../service/response.js';
 import { Router } from '../../service/router.js';
-import { RefusedChangeError } from '../admin/refusal.js';
 import { REQUEST_SKEW_MS_MAX, type RelayedRequest, takeRequest } from '../admin/relay.js';
 import { secretIdOfClaim, tokenFor } from '../admin/token.js';
 import {

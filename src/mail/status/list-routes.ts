@@ -2,6 +2,7 @@
 // because they need lists.secret. list-api.ts authenticates their callers.
 
 import { z } from 'zod';
+import { RefusedChangeError } from '../../base/refused-change.js';
 import { actionText } from '../../base/reports/audit-text.js';
 import { pluralize } from '../../base/text/quantities.js';
 import { parseDuration } from '../../config/duration.js';
@@ -19,7 +20,6 @@ import {
   setSenders,
 } from '../admin/logins.js';
 import { PURGE_REMAINS } from '../admin/purge.js';
-import { RefusedChangeError } from '../admin/refusal.js';
 import { DMARC_POLICIES } from '../lists/dns-records.js';
 import type { SharedLists } from '../lists/shared-lists.js';
 
