@@ -30,13 +30,15 @@ import { createServices, type Services, type ServicesOptions } from './services.
 import { IGNORED_HEADER } from './unknown-fields.js';
 
 export interface GatewayOptions extends ServicesOptions {
+  /** The routes that other products add. */
+  readonly routes: readonly Route[];
   /** Null for HTTP without TLS. */
   readonly tls: Handshakes | null;
   /** The `grpc_addr` setting; empty if gRPC is off. */
   readonly grpcAddr: string;
 }
 
-interface GatewayListener extends HttpListener {
+export interface GatewayListener extends HttpListener {
   /** Null if gRPC is off. */
   readonly grpcPort: number | null;
 }
@@ -91,13 +93,14 @@ async function openGrpc(
 
 class Gateway {
   readonly #services: Services;
-  readonly #router = new Router(
-    allRoutes,
-    (path) => `${path} not found; /openapi.json lists the paths`,
-  );
+  readonly #router: Router<Route>;
 
   constructor(options: GatewayOptions) {
     this.#services = createServices(options);
+    this.#router = new Router(
+      allRoutes(options.routes),
+      (path) => `${path} not found; /openapi.json lists the paths`,
+    );
   }
 
   close(): void {

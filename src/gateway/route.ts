@@ -2,10 +2,14 @@
 
 import { z } from 'zod';
 import { assert } from '../base/assert.js';
+import { callPathOf } from '../client/calls/call-path.js';
+import { evaluate, type JobStore } from '../client/jobs/store.js';
 import type { HttpRequest } from '../platform/http/http.js';
 import type { RespServer } from '../store/server/connection/resp-server.js';
 import type { ApiCaller } from './access/authentication.js';
 import type { DataClient } from './data-client.js';
+import { untilReadable } from './group-calls.js';
+import { LocalReads } from './local-reads.js';
 import type { Services } from './services.js';
 
 export type Method = 'GET' | 'POST' | 'PUT' | 'DELETE';
@@ -39,6 +43,37 @@ export class Call<Input = unknown> {
   get data(): DataClient {
     assert(this.caller !== null, 'a public route runs no commands');
     return this.services.clients.of(this.request.connection, this.caller);
+  }
+
+  /** A store for the client libraries. Commands run as the caller, as they do in helios-cli. */
+  store(): JobStore {
+    const { data } = this;
+    const store: JobStore = {
+      clock: this.server.clock,
+      command: (name, ...args) => data.call(name, ...args),
+      bytes: (key) => data.bytes('get', key),
+      script: (script, keys, args) => evaluate(data, script, keys, args),
+      openWaiter: () => {
+        throw new Error('a route cannot block on the store');
+      },
+    };
+    return callPathOf(store).forTools;
+  }
+
+  /** Like store(), for many reads. An unsharded cluster answers them from the local keyspace. */
+  async storeForReads(): Promise<JobStore> {
+    if (this.server.group.machine.slots.map !== null) return this.store();
+    await untilReadable(this.server);
+    const local = new LocalReads(this.server, this.caller!.user.permissions);
+    const refuse = (): never => {
+      throw new Error('this store is read-only');
+    };
+    return {
+      command: (name, ...args) => local.command(name, ...args),
+      bytes: (key) => local.bytes(key),
+      script: refuse,
+      openWaiter: refuse,
+    };
   }
 }
 

@@ -1,7 +1,6 @@
 // The services that route handlers share.
 
 import type { ProductChecks } from '../diagnostics/diagnose.js';
-import { MailQueues } from '../mail/routes/queue-listings.js';
 import type { Logger } from '../observe/logger.js';
 import type { Entropy } from '../platform/crypto/entropy.js';
 import { Metrics } from '../store/metrics/metrics.js';
@@ -61,7 +60,6 @@ export function createServices({
     history: new CachedValue(server.clock, () => clusterHistory(server)),
     doctor: new Doctor(server, checks),
     queues: new JobQueues(server, logger),
-    mail: new MailQueues(server),
     metrics: new Metrics(server),
     clients: new DataClients(server),
   };

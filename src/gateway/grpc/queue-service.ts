@@ -8,7 +8,7 @@ import { elementsOf, fieldOf } from '../../service/json-source.js';
 import { bodyMaxOf, type Input, validInput } from '../input.js';
 import type { GrpcCall, GrpcService } from '../platform/grpc.js';
 import type { Method, Route } from '../route.js';
-import { allRoutes } from '../routes/all-routes.js';
+import { apiRoutes } from '../routes/all-routes.js';
 import { toStored, toWire, type WireContent } from './payload.js';
 
 /** Authorizes the request, calls `read` for the input, and runs the route. */
@@ -81,7 +81,7 @@ export function queueService(run: RunRoute): GrpcService {
 }
 
 function findRoute(method: Method, path: string): Route {
-  const found = allRoutes.find((route) => route.method === method && route.path === path);
+  const found = apiRoutes.find((route) => route.method === method && route.path === path);
   assert(found !== undefined, 'every gRPC method has a route');
   return found;
 }

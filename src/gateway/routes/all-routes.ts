@@ -1,11 +1,5 @@
 // The list of all HTTP routes.
 
-import { mailHistoryRoutes } from '../../mail/routes/history.js';
-import { limitRoutes } from '../../mail/routes/limits.js';
-import { mailListRoutes } from '../../mail/routes/lists.js';
-import { mailRoutes } from '../../mail/routes/nodes.js';
-import { mailOverrideRoutes } from '../../mail/routes/overrides.js';
-import { mailQueueRoutes } from '../../mail/routes/queue.js';
 import type { Route } from '../route.js';
 import { activityRoutes } from './activity.js';
 import { adminRoutes } from './admin.js';
@@ -21,7 +15,7 @@ import { rebalanceRoutes } from './rebalance.js';
 import { scheduleRoutes } from './schedules.js';
 import { userRoutes } from './users.js';
 
-const apiRoutes: readonly Route[] = [
+export const apiRoutes: readonly Route[] = [
   ...authRoutes,
   ...userRoutes,
   ...kvRoutes,
@@ -33,16 +27,10 @@ const apiRoutes: readonly Route[] = [
   ...clusterRoutes,
   ...rebalanceRoutes,
   ...adminRoutes,
-  ...mailRoutes,
-  ...limitRoutes,
-  ...mailQueueRoutes,
-  ...mailHistoryRoutes,
-  ...mailListRoutes,
-  ...mailOverrideRoutes,
 ];
 
-export const allRoutes: readonly Route[] = [
-  ...apiRoutes,
-  ...documentRoutes(apiRoutes),
-  ...dashboardRoutes,
-];
+/** `added` lists the routes of other products, which the OpenAPI document describes too. */
+export function allRoutes(added: readonly Route[]): readonly Route[] {
+  const described = [...apiRoutes, ...added];
+  return [...described, ...documentRoutes(described), ...dashboardRoutes];
+}

@@ -1,7 +1,6 @@
 // RivetQ-compatible cluster routes. Any node accepts changes.
 
 import { z } from 'zod';
-import { namespace } from '../../mail/routes/nodes.js';
 import { HttpError } from '../../platform/http/http.js';
 import { eventStream } from '../../service/response.js';
 import type { Server } from '../../store/server/server.js';
@@ -58,12 +57,14 @@ const readRoutes: readonly Route[] = [
       ...readSpec,
       path: '/v1/diagnosis',
       summary: 'The findings of helios-cli doctor and the members of all shards; also needs INFO',
-      input: z.object({ namespace }),
+      input: z.object({
+        namespace: z.string().default('helios:mail:').describe('store.namespace of the mail nodes'),
+      }),
     },
     (call) => {
-      const { authorization, doctor, mail } = call.services;
+      const { authorization, doctor } = call.services;
       const { user } = authorization.check(call.caller!, 'info');
-      const diagnosis = doctor.diagnose(user, mail.storeForCaller(call), call.input.namespace);
+      const diagnosis = doctor.diagnose(user, call.store(), call.input.namespace);
       return unlessRemoved(call.server, diagnosis);
     },
   ),

@@ -4,7 +4,7 @@ import { Card, Empty, Loaded } from '../../dashboard/components/card.js';
 import { Table, type TableColumn } from '../../dashboard/components/table.js';
 import { count } from '../../dashboard/format.js';
 import { useApi } from '../../dashboard/shell/polling.js';
-import type { Refusals } from '../../gateway/api-types.js';
+import type { Refusals } from '../base/node-types.js';
 
 const SOURCE_LABELS = { mail: 'Mail nodes', postfix: 'Postfix', jobs: 'Job queue' } as const;
 

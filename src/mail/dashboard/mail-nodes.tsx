@@ -8,7 +8,7 @@ import { api } from '../../dashboard/connection.js';
 import { age, bytes, count, relativeTime } from '../../dashboard/format.js';
 import { useApi } from '../../dashboard/shell/polling.js';
 import { useSession } from '../../dashboard/shell/session.js';
-import type { MailNode } from '../../gateway/api-types.js';
+import type { MailNode } from '../base/node-types.js';
 
 function stateText({ state, silent_since: since }: MailNode): string {
   if (since === undefined) return state;

@@ -9,11 +9,12 @@ import {
   searchHistory,
   showHistory,
 } from '../history/history-api.js';
-import { namespace, refusedLogin } from './nodes.js';
+import { namespace, refusedLogin } from './fields.js';
+import { readQueue } from './queue-listings.js';
 
 const readSpec = { method: 'GET', permission: 'hget' } as const;
 
-export const mailHistoryRoutes: readonly Route[] = [
+export const historyRoutes: readonly Route[] = [
   route(
     {
       ...readSpec,
@@ -21,7 +22,7 @@ export const mailHistoryRoutes: readonly Route[] = [
       summary: 'Searches the mail history, newest first',
       input: z.object({ namespace, ...searchFields }),
     },
-    async (call) => searchHistory((await call.services.mail.read(call)).history, call.input),
+    async (call) => searchHistory((await readQueue(call)).history, call.input),
   ),
   route(
     {
@@ -30,7 +31,7 @@ export const mailHistoryRoutes: readonly Route[] = [
       summary: 'Returns the timeline of a message',
       input: z.object({ id: z.string(), namespace, login: loginField }),
     },
-    async (call) => showHistory((await call.services.mail.read(call)).history, call.input),
+    async (call) => showHistory((await readQueue(call)).history, call.input),
   ),
   route(
     {
@@ -39,6 +40,6 @@ export const mailHistoryRoutes: readonly Route[] = [
       summary: 'Counts accepted, delivered, deferred, bounced and expired recipients over time',
       input: z.object({ namespace, hours: hoursField, login: refusedLogin }),
     },
-    async (call) => (await call.services.mail.read(call)).history.counts(call.input.hours),
+    async (call) => (await readQueue(call)).history.counts(call.input.hours),
   ),
 ];

@@ -4,7 +4,7 @@ import { z } from 'zod';
 import { type Call, type Route, route } from '../../gateway/route.js';
 import { HttpError } from '../../platform/http/http.js';
 import { LimitUsages, resetActionText, UsageQueryError } from '../limits/usage.js';
-import { namespace } from './nodes.js';
+import { namespace } from './fields.js';
 
 const input = z.object({
   name: z.string().min(1).describe('The name of a mail limit or a RateLimiter'),
@@ -18,7 +18,7 @@ const input = z.object({
 
 function usages(call: Call<z.output<typeof input>>): LimitUsages {
   const { slots } = call.server.group.machine;
-  return new LimitUsages(call.services.mail.storeForCaller(call), () => slots.map !== null);
+  return new LimitUsages(call.store(), () => slots.map !== null);
 }
 
 function throwAsHttpError(error: unknown): never {

@@ -18,9 +18,7 @@ import { loginField } from '../history/history-api.js';
 import { parseQueryTime } from '../history/query.js';
 import { ListSummaries } from '../lists/summaries.js';
 import { SuppressionStore } from '../lists/suppression-store.js';
-import { namespace, refusedLogin } from './nodes.js';
-
-type ListCall = Call<{ readonly namespace: string }>;
+import { type MailCall, namespace, refusedLogin } from './fields.js';
 
 /** The number of suppressions that one request examines. */
 const SCAN_MAX = 50_000;
@@ -59,17 +57,16 @@ const addition = z.object({
   namespace,
 });
 
-function summaries(call: ListCall): ListSummaries {
-  return new ListSummaries(call.services.mail.storeForCaller(call), call.input.namespace);
+function summaries(call: MailCall): ListSummaries {
+  return new ListSummaries(call.store(), call.input.namespace);
 }
 
-function suppressions(call: ListCall): SuppressionStore {
-  const store = call.services.mail.storeForCaller(call);
-  return new SuppressionStore(store, call.input.namespace, () => call.server.group.now());
+function suppressions(call: MailCall): SuppressionStore {
+  return new SuppressionStore(call.store(), call.input.namespace, () => call.server.group.now());
 }
 
-async function listAccess(call: ListCall, warnings: string[] = []): Promise<ListAccess> {
-  const store = call.services.mail.storeForCaller(call);
+async function listAccess(call: MailCall, warnings: string[] = []): Promise<ListAccess> {
+  const store = call.store();
   const { namespace: prefix } = call.input;
   // The user of an unsubscribe link may lack access to the heartbeats.
   const nodes = (await lookAtCluster(store, prefix).catch(nullIfDenied))?.nodes ?? [];
@@ -97,7 +94,7 @@ async function addSuppressions(call: Call<z.output<typeof addition>>) {
   return { changed: added, ...(warnings.length > 0 && { warnings }) };
 }
 
-export const mailListRoutes: readonly Route[] = [
+export const listRoutes: readonly Route[] = [
   route(
     {
       method: 'GET',

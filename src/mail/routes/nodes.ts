@@ -10,25 +10,13 @@ import {
 import { policyPrefix, sumRefusals } from '../../client/coordination/refusals.js';
 import type { ClusterNode } from '../../client/coordination/view.js';
 import { RECENT_MINUTES } from '../../client/jobs/lua.js';
-import type { MailNode, Refusals } from '../../gateway/api-types.js';
-import { type Call, type Route, route } from '../../gateway/route.js';
+import { type Route, route } from '../../gateway/route.js';
 import { HttpError } from '../../platform/http/http.js';
+import type { MailNode, Refusals } from '../base/node-types.js';
 import { loginField } from '../history/history-api.js';
 import { readLoginStats } from '../queue/login-counts.js';
 import { limitField } from '../queue/queue-api.js';
-
-export const namespace = z
-  .string()
-  .default('helios:mail:')
-  .describe('store.namespace of the mail nodes');
-
-/** A GET ignores unknown fields, but a portal would show the result to the wrong customer. */
-export const refusedLogin = z
-  .never('this route covers all logins, and cannot be filtered by one')
-  .optional()
-  .describe('Refused: this route covers all logins');
-
-type MailCall = Call<{ readonly namespace: string }>;
+import { type MailCall, namespace, refusedLogin } from './fields.js';
 
 async function nodesOf(
   { data, server }: MailCall,
@@ -59,14 +47,13 @@ function maintenanceRoute(verb: 'enter' | 'exit', state: WantedState, summary: s
       const { node, namespace: prefix } = call.input;
       const found = (await nodesOf(call, prefix)).find(({ id }) => id === node);
       if (found === undefined) throw new HttpError(404, `there is no mail node ${node}`);
-      const store = call.services.mail.storeForCaller(call);
-      await wantState(store, prefix, node, state);
+      await wantState(call.store(), prefix, node, state);
       return { node_id: node, state: found.state, wanted: state };
     },
   );
 }
 
-export const mailRoutes: readonly Route[] = [
+export const nodeRoutes: readonly Route[] = [
   route(
     {
       method: 'GET',
@@ -98,8 +85,7 @@ export const mailRoutes: readonly Route[] = [
     },
     async (call) => {
       const { node, namespace: prefix } = call.input;
-      const store = call.services.mail.storeForCaller(call);
-      const outcome = await forgetNode(store, prefix, node);
+      const outcome = await forgetNode(call.store(), prefix, node);
       if (outcome === 'unknown') throw new HttpError(404, `there is no mail node ${node}`);
       if (outcome === 'runs') throw new HttpError(409, `${node} is running; stop it first`);
       return { success: true };
@@ -117,7 +103,7 @@ export const mailRoutes: readonly Route[] = [
     },
     (call) => {
       const { namespace: prefix, ...query } = call.input;
-      return readLoginStats(call.services.mail.storeForCaller(call), prefix, query);
+      return readLoginStats(call.store(), prefix, query);
     },
   ),
   route(

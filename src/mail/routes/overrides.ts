@@ -11,7 +11,7 @@ import {
 } from '../admin/overrides.js';
 import { loginField } from '../history/history-api.js';
 import { OverrideStore } from '../limits/override-store.js';
-import { namespace, refusedLogin } from './nodes.js';
+import { namespace, refusedLogin } from './fields.js';
 
 const PATH = '/v1/mail/overrides';
 
@@ -20,7 +20,7 @@ const target = z.string().trim().describe('A login, @domain of logins, domain or
 /** In the syntax of the `limits` setting. */
 const quantity = z.union([z.string().trim(), z.number().transform(String)]);
 
-export const mailOverrideRoutes: readonly Route[] = [
+export const overrideRoutes: readonly Route[] = [
   route(
     {
       method: 'GET',
@@ -30,7 +30,7 @@ export const mailOverrideRoutes: readonly Route[] = [
       input: z.object({ namespace, login: refusedLogin }),
     },
     async (call) => ({
-      limits: await configuredLimits(call.services.mail.storeForCaller(call), call.input.namespace),
+      limits: await configuredLimits(call.store(), call.input.namespace),
     }),
   ),
   route(
@@ -45,7 +45,7 @@ export const mailOverrideRoutes: readonly Route[] = [
       }),
     },
     async (call) => {
-      const store = call.services.mail.storeForCaller(call);
+      const store = call.store();
       const { namespace: prefix, login } = call.input;
       if (login !== undefined) return { overrides: await overridesOfLogin(store, prefix, login) };
       return { overrides: await new OverrideStore(store, prefix).list() };
@@ -71,7 +71,7 @@ export const mailOverrideRoutes: readonly Route[] = [
     },
     (call) => {
       const { namespace: prefix, only_new: onlyNew, ...override } = call.input;
-      return setOverride(call.services.mail.storeForCaller(call), prefix, override, { onlyNew });
+      return setOverride(call.store(), prefix, override, { onlyNew });
     },
   ),
   route(
@@ -86,7 +86,7 @@ export const mailOverrideRoutes: readonly Route[] = [
     },
     (call) => {
       const { namespace: prefix, limit: name, target: who } = call.input;
-      return removeOverride(call.services.mail.storeForCaller(call), prefix, name, who);
+      return removeOverride(call.store(), prefix, name, who);
     },
   ),
 ];

@@ -1,14 +1,9 @@
-// Serves the mail queue to the HTTP API. Commands run as the caller, so they need the same
-// permissions as in helios-cli. Message listings are expensive, so they are cached.
+// Gives the routes access to the mail queue as the caller. Listings are expensive, so they are
+// cached.
 
-import { callPathOf } from '../../client/calls/call-path.js';
-import { evaluate, type JobStore } from '../../client/jobs/store.js';
-import type { ApiCaller } from '../../gateway/access/authentication.js';
+import { BoundedMap } from '../../base/collections/bounded-map.js';
+import type { JobStore } from '../../client/jobs/store.js';
 import { CachedValue } from '../../gateway/cached-value.js';
-import type { DataClient } from '../../gateway/data-client.js';
-import { untilReadable } from '../../gateway/group-calls.js';
-import { LocalReads } from '../../gateway/local-reads.js';
-import type { Server } from '../../store/server/server.js';
 import type { SummarySide } from '../queue/domain-ages.js';
 import type {
   DestinationOverview,
@@ -19,19 +14,9 @@ import type {
 } from '../queue/mail-entry.js';
 import { type MailFilter, QueueControl } from '../queue/queue-control.js';
 import { QueueScan } from '../queue/queue-scan.js';
+import type { MailCall } from './fields.js';
 
-/** A request for the mail queue in one namespace. */
-export interface MailCall {
-  readonly caller: ApiCaller | null;
-  readonly data: DataClient;
-  readonly input: { readonly namespace: string };
-}
-
-/** A request that may limit itself to a part of the queue. */
-interface ScanCall extends MailCall {
-  readonly input: MailCall['input'] & ScanRange;
-}
-
+/** Limits a request to a part of the queue. */
 interface ScanRange {
   /** The approximate number of messages to examine. */
   readonly scan?: number | undefined;
@@ -48,56 +33,46 @@ const CACHED_LISTS_MAX = 50;
 const SORTED_MESSAGES_MAX = 20_000;
 const WAITING_STATES: readonly MailState[] = ['active', 'incoming', 'deferred', 'hold'];
 
-export class MailQueues {
-  readonly #server: Server;
+/** Its reads reject with a ReplyError if the caller lacks the permission. */
+export async function readQueue(call: MailCall): Promise<QueueControl> {
+  return queueControl(call, await call.storeForReads());
+}
+
+function queueControl(
+  { input, server: { clock, group } }: MailCall,
+  store: JobStore,
+): QueueControl {
+  // Message timestamps come from the store's clock.
+  return new QueueControl(store, input.namespace, { ...clock, now: () => group.now() });
+}
+
+export async function summarize(
+  call: MailCall<ScanRange>,
+  filter: MailFilter,
+  by: SummarySide,
+): Promise<DomainPage> {
+  const { scan: size, cursor } = call.input;
+  const scan = (size ?? cursor) === undefined ? undefined : new QueueScan(size, cursor);
+  const counted = await (await readQueue(call)).summary(filter, by, scan);
+  return { ...counted, ...scan?.continuation };
+}
+
+/** The cached listings of one node. */
+export class QueueListings {
   /** An LRU cache of listings, by query. */
-  readonly #listCache = new Map<string, CachedValue<Listing>>();
-  readonly #overviewCache = new Map<string, CachedValue<DestinationOverview>>();
+  readonly #listCache = new BoundedMap<CachedValue<Listing>>(CACHED_LISTS_MAX);
+  readonly #overviewCache = new BoundedMap<CachedValue<DestinationOverview>>(CACHED_LISTS_MAX);
   /** Counts changes made through this node. Each change invalidates the cached listings. */
   #changeCount = 0;
 
-  constructor(server: Server) {
-    this.#server = server;
-  }
-
-  /** Rejects with a ReplyError if the caller may not read the queue. */
-  async read(call: MailCall): Promise<QueueControl> {
-    if (this.#server.group.machine.slots.map !== null)
-      return this.#queueControl(call, this.storeForCaller(call));
-    await untilReadable(this.#server);
-    const local = new LocalReads(this.#server, call.caller!.user.permissions);
-    const refuse = (): never => {
-      throw new Error('this view of the mail queue is read-only');
-    };
-    return this.#queueControl(call, {
-      command: (name, ...args) => local.command(name, ...args),
-      bytes: (key) => local.bytes(key),
-      script: refuse,
-      openWaiter: refuse,
-    });
-  }
-
+  /** Returns the queue for a change, and invalidates the listings. */
   change(call: MailCall): QueueControl {
     this.#changeCount += 1;
-    return this.#queueControl(call, this.storeForCaller(call));
+    return queueControl(call, call.store());
   }
 
-  storeForCaller({ data }: MailCall): JobStore {
-    const { clock } = this.#server;
-    const store: JobStore = {
-      clock,
-      command: (name, ...args) => data.call(name, ...args),
-      bytes: (key) => data.bytes('get', key),
-      script: (script, keys, args) => evaluate(data, script, keys, args),
-      openWaiter: () => {
-        throw new Error('the gateway does not support blocking on the mail queue');
-      },
-    };
-    return callPathOf(store).forTools;
-  }
-
-  async list(call: ScanCall, filter: MailFilter, limit: number): Promise<MailPage> {
-    const control = await this.read(call);
+  async list(call: MailCall<ScanRange>, filter: MailFilter, limit: number): Promise<MailPage> {
+    const control = await readQueue(call);
     const counts = await control.counts();
     const { states = WAITING_STATES, ...others } = filter;
     const total = states.reduce((sum, state) => sum + counts[state], 0);
@@ -113,16 +88,9 @@ export class MailQueues {
     return { ...(await this.#cachedList(call, filter, limit, {}).get()), total, counts };
   }
 
-  async summary(call: ScanCall, filter: MailFilter, by: SummarySide): Promise<DomainPage> {
-    const { scan: size, cursor } = call.input;
-    const scan = (size ?? cursor) === undefined ? undefined : new QueueScan(size, cursor);
-    const counted = await (await this.read(call)).summary(filter, by, scan);
-    return { ...counted, ...scan?.continuation };
-  }
-
   async destinations(call: MailCall, limit: number): Promise<DestinationPage> {
-    const destinations = await (await this.read(call)).destinations();
-    const make = async (): Promise<DestinationOverview> => (await this.read(call)).overview(limit);
+    const destinations = await (await readQueue(call)).destinations();
+    const make = async (): Promise<DestinationOverview> => (await readQueue(call)).overview(limit);
     return {
       destinations,
       ...(await this.#cached(this.#overviewCache, call, [limit], make).get()),
@@ -137,14 +105,14 @@ export class MailQueues {
   ): CachedValue<Listing> {
     const make = async (): Promise<Listing> => {
       const scan = new QueueScan(range.scan, range.cursor);
-      const found = await (await this.read(call)).list(filter, limit, scan);
+      const found = await (await readQueue(call)).list(filter, limit, scan);
       return { ...found, is_partial: scan.isPartial, ...scan.continuation };
     };
     return this.#cached(this.#listCache, call, [filter, limit, range.scan, range.cursor], make);
   }
 
   #cached<T>(
-    cache: Map<string, CachedValue<T>>,
+    cache: BoundedMap<CachedValue<T>>,
     call: MailCall,
     query: readonly unknown[],
     make: () => Promise<T>,
@@ -152,21 +120,12 @@ export class MailQueues {
     const cacheKey = JSON.stringify([call.caller!.user.name, call.input.namespace, query]);
     const value =
       cache.get(cacheKey) ??
-      new CachedValue(this.#server.clock, make, {
+      new CachedValue(call.server.clock, make, {
         dutyCycle: DUTY_CYCLE,
         maxTtlMs: TTL_MS_MAX,
         version: () => this.#changeCount,
       });
-    cache.delete(cacheKey);
     cache.set(cacheKey, value);
-    const [oldest] = cache.keys();
-    if (cache.size > CACHED_LISTS_MAX && oldest !== undefined) cache.delete(oldest);
     return value;
-  }
-
-  #queueControl({ input }: MailCall, store: JobStore): QueueControl {
-    const { clock, group } = this.#server;
-    // Message timestamps come from the store's clock.
-    return new QueueControl(store, input.namespace, { ...clock, now: () => group.now() });
   }
 }

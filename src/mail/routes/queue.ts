@@ -29,7 +29,8 @@ import {
   type MailChange,
 } from '../queue/queue-control.js';
 import { QueueScan } from '../queue/queue-scan.js';
-import { namespace, refusedLogin } from './nodes.js';
+import { namespace, refusedLogin } from './fields.js';
+import { type QueueListings, readQueue, summarize } from './queue-listings.js';
 
 const filterShape = { namespace, ...filterFields };
 const scanShape = {
@@ -45,29 +46,34 @@ const QUEUE_PATH = '/v1/mail/queue';
 const readSpec = { method: 'GET', permission: 'hget' } as const;
 const messageInput = z.object({ id: z.string(), namespace, login: loginField });
 
+function cachedRoutes(listings: QueueListings): Route[] {
+  return [
+    route(
+      {
+        ...readSpec,
+        path: '/v1/mail/destinations',
+        summary: 'Figures, refusals and pauses of mail destinations, worst first',
+        input: z.object({ namespace, limit: limitField(100), login: refusedLogin }),
+      },
+      (call) => listings.destinations(call, call.input.limit),
+    ),
+    route(
+      {
+        ...readSpec,
+        path: QUEUE_PATH,
+        summary: 'Lists queued mail, oldest first',
+        input: z.object({
+          ...filterShape,
+          ...scanShape,
+          limit: limitField(100),
+        }),
+      },
+      (call) => listings.list(call, filterOf(call.input), call.input.limit),
+    ),
+  ];
+}
+
 const readRoutes: readonly Route[] = [
-  route(
-    {
-      ...readSpec,
-      path: '/v1/mail/destinations',
-      summary: 'Figures, refusals and pauses of mail destinations, worst first',
-      input: z.object({ namespace, limit: limitField(100), login: refusedLogin }),
-    },
-    (call) => call.services.mail.destinations(call, call.input.limit),
-  ),
-  route(
-    {
-      ...readSpec,
-      path: QUEUE_PATH,
-      summary: 'Lists queued mail, oldest first',
-      input: z.object({
-        ...filterShape,
-        ...scanShape,
-        limit: limitField(100),
-      }),
-    },
-    (call) => call.services.mail.list(call, filterOf(call.input), call.input.limit),
-  ),
   route(
     {
       ...readSpec,
@@ -77,7 +83,7 @@ const readRoutes: readonly Route[] = [
     },
     async (call): Promise<IdPage> => {
       const scan = new QueueScan(IDS_PER_REQUEST_MAX, call.input.cursor);
-      const ids = await (await call.services.mail.read(call)).ids(filterOf(call.input), scan);
+      const ids = await (await readQueue(call)).ids(filterOf(call.input), scan);
       return { ids, ...scan.continuation };
     },
   ),
@@ -88,7 +94,7 @@ const readRoutes: readonly Route[] = [
       summary: 'Queued mail by domain and age',
       input: z.object({ ...filterShape, ...scanShape, by: summaryByField }),
     },
-    (call) => call.services.mail.summary(call, filterOf(call.input), call.input.by),
+    (call) => summarize(call, filterOf(call.input), call.input.by),
   ),
   route(
     {
@@ -97,7 +103,7 @@ const readRoutes: readonly Route[] = [
       summary: 'Returns the envelope, header and last SMTP reply of a message',
       input: messageInput,
     },
-    async (call) => showMessage(await call.services.mail.read(call), call.input),
+    async (call) => showMessage(await readQueue(call), call.input),
   ),
   route(
     {
@@ -106,7 +112,7 @@ const readRoutes: readonly Route[] = [
       summary: 'Downloads a message as it was received',
       input: messageInput,
     },
-    async (call) => downloadMessage(await call.services.mail.read(call), call.input),
+    async (call) => downloadMessage(await readQueue(call), call.input),
   ),
 ];
 
@@ -127,7 +133,7 @@ const changeInput = z.object({
 });
 
 /** A change by login has its own path, so that a forgotten `login` cannot select all mail. */
-function changeRoute(action: MailChange, isByLogin: boolean): Route {
+function changeRoute(listings: QueueListings, action: MailChange, isByLogin: boolean): Route {
   return route(
     {
       method: 'POST',
@@ -141,18 +147,20 @@ function changeRoute(action: MailChange, isByLogin: boolean): Route {
     async (call) => {
       const { ids, all } = call.input;
       const wanted = bulkFilterOf(call.input, all);
-      const { mail } = call.services;
       if (wanted !== null) {
         const filter = ids === undefined ? wanted : { ...wanted, ids };
-        return changeMatching(mail.change(call), action, filter);
+        return changeMatching(listings.change(call), action, filter);
       }
-      if (ids !== undefined) return changeMessages(mail.change(call), action, ids);
+      if (ids !== undefined) return changeMessages(listings.change(call), action, ids);
       throw new HttpError(400, 'expected ids or a filter (from, to, state, older or all)');
     },
   );
 }
 
-export const mailQueueRoutes: readonly Route[] = [
-  ...readRoutes,
-  ...MAIL_CHANGES.flatMap((action) => [changeRoute(action, false), changeRoute(action, true)]),
-];
+export function queueRoutes(listings: QueueListings): Route[] {
+  const changes = MAIL_CHANGES.flatMap((action) => [
+    changeRoute(listings, action, false),
+    changeRoute(listings, action, true),
+  ]);
+  return [...cachedRoutes(listings), ...readRoutes, ...changes];
+}

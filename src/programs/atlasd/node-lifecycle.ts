@@ -341,8 +341,7 @@ export class NodeLifecycle {
   async #openGateway(server: RespServer, at: { host: string; port: number }): Promise<void> {
     const { config, logger, platform, reload } = this.#options;
     // Load the gateway lazily, to save start-up time and memory.
-    const { openGateway } = await import('../../gateway/gateway.js');
-    const { MAIL_CHECKS } = await import('../../mail/diagnostics/checks.js');
+    const { openHttpApi } = await import('./http-api.js');
     const options = {
       server,
       signer: this.#member.parts!.net,
@@ -352,10 +351,9 @@ export class NodeLifecycle {
       grpcAddr: config.grpcAddr,
       audit: this.audit!,
       reload,
-      checks: [MAIL_CHECKS],
     };
     this.#gateway = await listenOrExplain(at, '-gateway-listen', (each) =>
-      openGateway(each, options),
+      openHttpApi(each, options),
     );
     logger.info('HTTP API', {
       address: formatEndpoint({ host: at.host, port: this.#gateway.port }),

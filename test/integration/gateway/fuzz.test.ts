@@ -3,7 +3,6 @@
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { z } from 'zod';
 import type { Route } from '../../../src/gateway/route.js';
-import { allRoutes } from '../../../src/gateway/routes/all-routes.js';
 import { silentLogger } from '../../../src/observe/logger.js';
 import { systemEntropy } from '../../../src/platform/crypto/entropy.js';
 import { tcp } from '../../../src/platform/network/net.js';
@@ -11,7 +10,7 @@ import { systemPskTls } from '../../../src/store/platform/connections/psk-tls.js
 import { Shards } from '../../../src/store/server/sharding/shards.js';
 import { SCALE } from '../../harness/scale.js';
 import { RandomSource } from '../fuzz/fuzzing.js';
-import { startGateway, type TestGateway } from './test-gateway.js';
+import { ALL_ROUTES, startGateway, type TestGateway } from './test-gateway.js';
 
 const random = new RandomSource('HTTP API');
 
@@ -110,7 +109,7 @@ const AUTHORIZATION = ['Bearer', 'Bearer a.b.c', 'Basic', 'Basic Og==', 'Basic /
 it('never responds to a random request with a 5xx status', async () => {
   const statuses = new Set<number>();
   for (let i = 0; i < 200 * SCALE; i++) {
-    const route = random.pick(allRoutes);
+    const route = random.pick(ALL_ROUTES);
     const { url, body } = requestTo(route);
     const headers = chance(5) ? { authorization: random.pick(AUTHORIZATION) } : {};
     const controller = new AbortController();

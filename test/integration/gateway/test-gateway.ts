@@ -1,16 +1,20 @@
 // The real HTTP API over the real server, without a cluster. Requests come from 127.0.0.1.
 
 import { Audit } from '../../../src/gateway/audit.js';
-import { type GatewayOptions, openGateway } from '../../../src/gateway/gateway.js';
-import { MAIL_CHECKS } from '../../../src/mail/diagnostics/checks.js';
+import type { GatewayOptions } from '../../../src/gateway/gateway.js';
+import { allRoutes } from '../../../src/gateway/routes/all-routes.js';
+import { mailRoutes } from '../../../src/mail/routes/mail-routes.js';
 import { silentLogger } from '../../../src/observe/logger.js';
 import { systemEntropy } from '../../../src/platform/crypto/entropy.js';
 import { readLuaBinary } from '../../../src/platform/lua-binary.js';
 import { systemClock } from '../../../src/platform/time/clock.js';
+import { openHttpApi } from '../../../src/programs/atlasd/http-api.js';
 import { FEATURE_LEVEL } from '../../../src/store/commands/spec.js';
 import { LuaInterpreter } from '../../../src/store/lua/lua-vm.js';
 import { systemKeys } from '../../../src/store/platform/members/member-keys.js';
 import { makeServer, type TestServer } from '../store/server/test-server.js';
+
+export const ALL_ROUTES = allRoutes(mailRoutes());
 
 export type Headers = Readonly<Record<string, string>>;
 
@@ -35,7 +39,7 @@ export async function startGateway(options: Partial<GatewayOptions> = {}): Promi
   const { group, server } = makeServer([], systemClock, lua);
   group.machine.users.level = FEATURE_LEVEL;
   const key = systemKeys.create();
-  const listener = await openGateway(
+  const listener = await openHttpApi(
     { host: '127.0.0.1', port: 0 },
     {
       server,
@@ -44,7 +48,6 @@ export async function startGateway(options: Partial<GatewayOptions> = {}): Promi
       audit: new Audit(server, silentLogger, true),
       tls: null,
       grpcAddr: '',
-      checks: [MAIL_CHECKS],
       reload: () => ({ changed: [], kept: [] }),
       signer: {
         key: systemKeys.fingerprintOf(key),

@@ -1,9 +1,8 @@
 // A request that changes something is refused unless the node understands all of it.
 
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { allRoutes } from '../../../src/gateway/routes/all-routes.js';
 import { GrpcClient } from '../../harness/grpc-client.js';
-import { startGateway, type TestGateway } from './test-gateway.js';
+import { ALL_ROUTES, startGateway, type TestGateway } from './test-gateway.js';
 
 let gateway: TestGateway;
 let grpc: GrpcClient;
@@ -28,7 +27,7 @@ const readyIn = async (queue: string): Promise<unknown> =>
 
 describe('over HTTP', () => {
   it('every changing route refuses an unknown field in the body or in the query', async () => {
-    const changing = allRoutes.filter(({ method }) => method !== 'GET');
+    const changing = ALL_ROUTES.filter(({ method }) => method !== 'GET');
     expect(changing.length).toBeGreaterThan(40);
     for (const { method, path: pattern } of changing) {
       const path = pattern.replace(/\{\w+\}/g, 'x');

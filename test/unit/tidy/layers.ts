@@ -38,7 +38,7 @@ export const MAY_IMPORT: Readonly<Record<string, string>> = {
   'store/metrics': `store/server/server store/server/info/process store/server/info/sections
     store/server/sharding/cluster-view store/replica/group service base platform observe`,
   'store/discovery': `store/replica store/settings client/connection ${SHARED}`,
-  programs: `store/ gateway mail/diagnostics client/ service ${SHARED}`,
+  programs: `store/ gateway mail/routes mail/diagnostics client/ service ${SHARED}`,
   'programs/cluster': `cli ${SHARED}`,
   'client/platform': 'base platform',
   'client/calls': 'base platform client/jobs/store',
@@ -50,14 +50,14 @@ export const MAY_IMPORT: Readonly<Record<string, string>> = {
   mail: MAIL,
   'mail/diagnostics': `mail diagnostics ${MAIL}`,
   'mail/cli': `mail cli diagnostics store/backup store/settings ${MAIL}`,
-  'mail/routes': `mail gateway store/server ${MAIL} client/calls`,
+  'mail/routes': `mail gateway ${MAIL}`,
   'mail/node': `mail ${MAIL}`,
   'mail/proxy': `mail mail/node ${MAIL}`,
   'mail/policy': `mail mail/node ${MAIL}`,
   diagnostics: 'client/jobs/store base platform',
   gateway: `client/calls client/coordination client/jobs store/server store/keyspace store/machine/audit-log
     store/machine/acl/users store/resp store/replica/group store/metrics store/settings
-    mail mail/routes diagnostics service ${SHARED}`,
+    diagnostics service ${SHARED}`,
   dashboard: `mail/queue/mail-entry ${BROWSER}`,
   'mail/dashboard': `dashboard mail/base/ ${BROWSER}`,
   'programs/dashboard': 'dashboard mail/dashboard',

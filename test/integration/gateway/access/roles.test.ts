@@ -9,8 +9,7 @@ import {
   type UserRole,
 } from '../../../../src/gateway/access/roles.js';
 import type { Route } from '../../../../src/gateway/route.js';
-import { allRoutes } from '../../../../src/gateway/routes/all-routes.js';
-import { type Headers, startGateway, type TestGateway } from '../test-gateway.js';
+import { ALL_ROUTES, type Headers, startGateway, type TestGateway } from '../test-gateway.js';
 
 let gateway: TestGateway;
 const logins = {} as Record<UserRole, Headers>;
@@ -45,7 +44,7 @@ describe('the routes', () => {
   it('are in the table of docs/reference/http-routes.md', async () => {
     const file = 'docs/reference/http-routes.md';
     const text = await readFile(file, 'utf8');
-    const rows = allRoutes.map((route) => {
+    const rows = ALL_ROUTES.map((route) => {
       const { method, path, summary, permission } = route;
       const role = permission === 'public' ? 'no login' : lowestRoleOf(route);
       return `| \`${method} ${path}\` | ${summary} | ${role} |`;
@@ -55,7 +54,7 @@ describe('the routes', () => {
     await expect(next).toMatchFileSnapshot(`../../../../${file}`);
   });
 
-  it.each(allRoutes)('$method $path allows exactly the documented roles', async (route) => {
+  it.each(ALL_ROUTES)('$method $path allows exactly the documented roles', async (route) => {
     for (const role of ROLES) {
       const status = await statusOf(route, logins[role]);
       const isAllowed = ROLES.indexOf(role) <= ROLES.indexOf(lowestRoleOf(route));
