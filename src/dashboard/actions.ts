@@ -10,18 +10,6 @@ export const ACTIONS = {
   expireKey: 'POST v1/keys/expire',
   setKeyRules: 'PUT v1/keys/rules',
   resetLimit: 'POST v1/limits/reset',
-  leaveService: 'POST v1/mail/nodes/{node}/maintenance/enter',
-  returnToService: 'POST v1/mail/nodes/{node}/maintenance/exit',
-  removeMailNode: 'DELETE v1/mail/nodes/{node}',
-  retryMail: 'POST v1/mail/queue/retry',
-  holdMail: 'POST v1/mail/queue/hold',
-  releaseMail: 'POST v1/mail/queue/release',
-  resendMail: 'POST v1/mail/queue/resend',
-  deleteMail: 'POST v1/mail/queue/delete',
-  setOverride: 'PUT v1/mail/overrides',
-  removeOverride: 'DELETE v1/mail/overrides',
-  addSuppressions: 'POST v1/mail/suppressions',
-  removeSuppression: 'DELETE v1/mail/suppressions/{address}',
   addJob: 'POST v1/queues/{queue}/enqueue',
   leaseJobs: 'POST v1/queues/{queue}/lease',
   endJob: 'POST v1/ack',
@@ -35,7 +23,8 @@ export const ACTIONS = {
   deleteQueue: 'DELETE v1/queues/{queue}',
 } as const;
 
-export type ActionName = keyof typeof ACTIONS;
+/** A method and a path, in which `{name}` stands for a field of the input. */
+export type ActionRoute = `${'POST' | 'PUT' | 'DELETE'} ${string}`;
 
 export interface Request {
   readonly method: string;
@@ -44,14 +33,12 @@ export interface Request {
 }
 
 /** Fills the route's path parameters from `input`. The remaining fields form the body. */
-export function requestOf(name: ActionName, input: Readonly<Record<string, unknown>>): Request {
-  const [method = '', route = ''] = ACTIONS[name].split(' ');
+export function requestOf(action: ActionRoute, input: Readonly<Record<string, unknown>>): Request {
+  const [method = '', route = ''] = action.split(' ');
   const body = { ...input };
   const path = route.replace(/\{(\w+)\}/g, (_, field: string) => {
     delete body[field];
     return encodeURIComponent(String(input[field]));
   });
-  // mail/routes/queue.ts says why these have their own paths.
-  const isByLogin = path.startsWith('v1/mail/queue/') && 'login' in body;
-  return { method, path: isByLogin ? `${path}/by-login` : path, body };
+  return { method, path, body };
 }

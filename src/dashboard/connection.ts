@@ -1,14 +1,12 @@
 // The dashboard's API client and its session. members.ts decides which member it talks to.
 
 import type { ApiUser } from '../gateway/api-types.js';
-import { type ActionName, type Request, requestOf } from './actions.js';
+import { type ActionRoute, type Request, requestOf } from './actions.js';
 import { members, PAGE_URL, READ_TIMEOUT_MS } from './members.js';
 import { serializeBody } from './payload.js';
 
 /** A longer timeout for writes, which wait for a quorum. */
 const WRITE_TIMEOUT_MS = 30_000;
-/** A mail node may take long, as for the purge of a login. */
-const RELAY_TIMEOUT_MS = 60_000;
 const TOKEN_STORAGE_KEY = 'helios-token';
 const REVOCATION_RETRY_MS = 2000;
 const WHO_AM_I = { path: 'api/v1/auth/me' };
@@ -29,8 +27,8 @@ export function hasStatus(error: unknown, ...statuses: readonly number[]): boole
 }
 
 class ApiConnection {
-  /** The last valid mail token (mail/dashboard/sealed-changes.tsx). It is kept only in memory. */
-  mailToken = '';
+  /** Secrets that the user has entered, by name. They stay in memory until the session ends. */
+  readonly secrets = new Map<string, string>();
 
   /** Rejects with an ApiError, or with another error if no member answers. */
   async get<Answer>(path: string, msMax = READ_TIMEOUT_MS): Promise<Answer> {
@@ -52,17 +50,11 @@ class ApiConnection {
 
   /** Performs an action on the current node, or on the member with the URL `node`. */
   change<Answer>(
-    name: ActionName,
+    route: ActionRoute,
     input: Readonly<Record<string, unknown>>,
-    node?: string,
+    { node, msMax }: { node?: string; msMax?: number } = {},
   ): Promise<Answer> {
-    return this.#post(requestOf(name, input), node);
-  }
-
-  /** Sends a sealed request to a mail node. */
-  relay(body: { claim: string; sealed: string }): Promise<{ sealed: string }> {
-    const request = { method: 'POST', path: 'v1/mail/sealed-requests', body };
-    return this.#post(request, undefined, RELAY_TIMEOUT_MS);
+    return this.#post(requestOf(route, input), node, msMax);
   }
 
   async user(): Promise<ApiUser> {
@@ -70,7 +62,7 @@ class ApiConnection {
   }
 
   async logIn(credentials: Readonly<Record<string, string>>): Promise<void> {
-    this.mailToken = '';
+    this.secrets.clear();
     const request = { method: 'POST', path: 'api/v1/auth/login', body: credentials };
     // Only the node that has issued a code accepts it.
     if ('code' in credentials) keepToken(await this.#post<ApiUser>(request, PAGE_URL));
@@ -81,7 +73,7 @@ class ApiConnection {
   async forgetSession(): Promise<void> {
     const request = { method: 'DELETE', path: 'api/v1/auth/cookie' };
     await send(PAGE_URL, request, AbortSignal.timeout(READ_TIMEOUT_MS), null).catch(() => {});
-    this.mailToken = '';
+    this.secrets.clear();
     sessionStorage.removeItem(TOKEN_STORAGE_KEY);
   }
 

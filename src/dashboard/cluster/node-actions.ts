@@ -1,6 +1,7 @@
 // Administrative actions on store nodes, each with a confirmation dialog.
 
 import type { Member } from '../../gateway/api-types.js';
+import { ACTIONS } from '../actions.js';
 import { confirmAction } from '../components/dialog.js';
 import { api } from '../connection.js';
 
@@ -9,7 +10,7 @@ export function makeLeader({ id }: Member): Promise<boolean> {
     title: `Make ${id} the leader`,
     text: 'Writes wait for less than a second until the new leader has taken over. None is lost.',
     verb: 'Make leader',
-    run: () => api.change('makeLeader', { id }),
+    run: () => api.change(ACTIONS.makeLeader, { id }),
     done: `${id} is taking over.`,
   });
 }
@@ -19,7 +20,7 @@ export function writeSnapshot({ id, url }: Member): Promise<boolean> {
     title: `Write a snapshot on ${id}`,
     text: `${id} writes all data to a file and then deletes the log before it. Clients are served meanwhile.`,
     verb: 'Write snapshot',
-    run: () => api.change('writeSnapshot', {}, url),
+    run: () => api.change(ACTIONS.writeSnapshot, {}, { node: url }),
     done: `${id} is writing a snapshot.`,
   });
 }
@@ -31,7 +32,7 @@ export function removeNode({ id, role }: Member, voters: number): Promise<boolea
     text: `${id} leaves the cluster and refuses clients. Its files stay. ${faultToleranceText(remaining)}`,
     verb: `Remove ${id}`,
     isDestructive: true,
-    run: () => api.change('removeNode', { id }),
+    run: () => api.change(ACTIONS.removeNode, { id }),
     done: `${id} was removed.`,
   });
 }
@@ -45,7 +46,8 @@ export function addNode(voters: number): Promise<boolean> {
       { name: 'id', label: 'Name' },
       { name: 'address', label: 'Member address', hint: 'Such as 10.0.0.4:7000.' },
     ],
-    run: ({ id, address }) => api.change('addNode', { id: id?.trim(), address: address?.trim() }),
+    run: ({ id, address }) =>
+      api.change(ACTIONS.addNode, { id: id?.trim(), address: address?.trim() }),
     done: 'The node was added.',
   });
 }

@@ -1,6 +1,7 @@
 // Shows and resets what a client, user or key has used of a mail limit or a RateLimiter.
 
 import type { LimitUsage } from '../../base/reports/limit-usage.js';
+import { ACTIONS } from '../actions.js';
 import { api, hasStatus } from '../connection.js';
 import { count } from '../format.js';
 import { useUrl } from '../shell/navigation.js';
@@ -59,7 +60,7 @@ export function LimitLookup() {
         title: `Reset ${name} for ${key}`,
         text: `This clears the counter and any lockout of this ${by} under the rule "${rule}", on all processes.`,
         verb: 'Reset',
-        run: () => api.change('resetLimit', { ...query, key, source, by, rule }),
+        run: () => api.change(ACTIONS.resetLimit, { ...query, key, source, by, rule }),
         done: `${name} is reset for ${key}.`,
       });
     return (

@@ -1,7 +1,7 @@
 // Actions on jobs, the same as in `helios-cli jobs`.
 
 import type { ApiJobState } from '../../gateway/api-types.js';
-import type { ActionName } from '../actions.js';
+import { ACTIONS, type ActionRoute } from '../actions.js';
 import type { Field } from '../components/dialog.js';
 import type { Action } from '../components/work-list.js';
 import { changeJobs, listQueues, RETRY_TEXT, RETRY_WORDS } from './queue-actions.js';
@@ -16,9 +16,9 @@ export const STATE_TABS: readonly (readonly [ApiJobState, string])[] = [
   ['held', 'Held'],
 ];
 
-function change(queue: string, name: ActionName): Action['run'] {
+function change(queue: string, route: ActionRoute): Action['run'] {
   return (ids, { states }, values) =>
-    changeJobs(name, { queue, job_ids: ids, place: states[0], ...values });
+    changeJobs(route, { queue, job_ids: ids, place: states[0], ...values });
 }
 
 async function moveFields(): Promise<Field[]> {
@@ -33,7 +33,7 @@ export function jobActions(queue: string): readonly Action[] {
       verb: 'Retry',
       states: ['dead'],
       ...RETRY_WORDS,
-      run: change(queue, 'runJobs'),
+      run: change(queue, ACTIONS.runJobs),
       text: RETRY_TEXT,
     },
     {
@@ -41,7 +41,7 @@ export function jobActions(queue: string): readonly Action[] {
       states: ['delayed'],
       done: 'run now',
       skips: 'no longer delayed',
-      run: change(queue, 'runJobs'),
+      run: change(queue, ACTIONS.runJobs),
       text: 'They skip their delay and run as soon as a worker is free.',
     },
     {
@@ -49,7 +49,7 @@ export function jobActions(queue: string): readonly Action[] {
       states: ['held'],
       done: 'released',
       skips: 'no longer held, or waiting for child jobs',
-      run: change(queue, 'releaseJobs'),
+      run: change(queue, ACTIONS.releaseJobs),
       text: 'Workers get them again, once they are due.',
     },
     {
@@ -58,13 +58,13 @@ export function jobActions(queue: string): readonly Action[] {
       done: 'held',
       skips: 'leased, dead or gone by now',
       // Waiting jobs move between ready and delayed by themselves, and a hold can be undone.
-      run: (ids) => changeJobs('holdJobs', { queue, job_ids: ids }),
+      run: (ids) => changeJobs(ACTIONS.holdJobs, { queue, job_ids: ids }),
       text: 'Workers do not get them until somebody releases them. They keep their due time.',
     },
     {
       verb: 'Move',
       states: ['dead', 'ready', 'delayed', 'held'],
-      run: change(queue, 'moveJobs'),
+      run: change(queue, ACTIONS.moveJobs),
       text: 'They start over in another queue.',
       done: 'moved',
       skips:
@@ -74,7 +74,7 @@ export function jobActions(queue: string): readonly Action[] {
     {
       verb: 'Delete',
       states: STATE_TABS.map(([state]) => state),
-      run: change(queue, 'deleteJobs'),
+      run: change(queue, ACTIONS.deleteJobs),
       text: 'They are deleted permanently, with the child jobs that only they need. Running jobs are not interrupted.',
       done: 'deleted',
       skips: 'gone, or in another state by now',

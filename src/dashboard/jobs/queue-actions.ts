@@ -1,7 +1,7 @@
 // Actions on whole job queues.
 
 import type { ApiJob, ApiJobState, Queue, QueueList } from '../../gateway/api-types.js';
-import type { ActionName } from '../actions.js';
+import { ACTIONS, type ActionRoute } from '../actions.js';
 import { confirmAction, optionalNumber } from '../components/dialog.js';
 import { api, hasStatus } from '../connection.js';
 import {
@@ -44,10 +44,10 @@ export function listJobIds(queue: string, place?: ApiJobState): Promise<string[]
 }
 
 export async function changeJobs(
-  name: ActionName,
+  route: ActionRoute,
   input: Readonly<Record<string, unknown>>,
 ): Promise<number> {
-  return (await api.change<{ count: number }>(name, input)).count;
+  return (await api.change<{ count: number }>(route, input)).count;
 }
 
 /** Takes the IDs by queue, and reports the result. */
@@ -55,7 +55,7 @@ async function retryJobs(dead: ReadonlyMap<string, readonly string[]>): Promise<
   let changed = 0;
   for (const [queue, ids] of dead) {
     changed += await changeInBatches(ids, (batch) =>
-      changeJobs('runJobs', { queue, job_ids: batch, place: 'dead' }),
+      changeJobs(ACTIONS.runJobs, { queue, job_ids: batch, place: 'dead' }),
     );
   }
   notify(resultText(changed, [...dead.values()].flat().length, 'job', RETRY_WORDS));
@@ -107,14 +107,17 @@ export function togglePause({ name, paused }: Queue): Promise<boolean> {
       : 'Workers get no more jobs of this queue until it is resumed. New jobs are kept, and running ones finish.',
     verb,
     run: () =>
-      api.change(paused ? 'resumeQueue' : 'pauseQueue', { queue: name, only_existing: true }),
+      api.change(paused ? ACTIONS.resumeQueue : ACTIONS.pauseQueue, {
+        queue: name,
+        only_existing: true,
+      }),
     done: paused ? `${name} was resumed.` : `${name} is paused.`,
   });
 }
 
 async function deleteWithJobs(queue: string, ids: readonly string[]): Promise<void> {
-  await changeInBatches(ids, (batch) => changeJobs('deleteJobs', { queue, job_ids: batch }));
-  await api.change('deleteQueue', { queue, only_empty: 'true' }).catch((error: unknown) => {
+  await changeInBatches(ids, (batch) => changeJobs(ACTIONS.deleteJobs, { queue, job_ids: batch }));
+  await api.change(ACTIONS.deleteQueue, { queue, only_empty: 'true' }).catch((error: unknown) => {
     if (!hasStatus(error, 409)) throw error;
     throw new Error(
       'The counted jobs were deleted. The queue stays, because it has other jobs now.',
@@ -134,7 +137,8 @@ export async function deleteQueue({ name, problem }: Queue): Promise<boolean> {
       : 'This is not a usable job queue. Keys written by other programs are kept.',
     verb: 'Delete queue',
     isDestructive: true,
-    run: () => (isUsable ? deleteWithJobs(name, ids) : api.change('deleteQueue', { queue: name })),
+    run: () =>
+      isUsable ? deleteWithJobs(name, ids) : api.change(ACTIONS.deleteQueue, { queue: name }),
     done: `${name} was deleted.`,
   });
 }
@@ -162,7 +166,7 @@ export function addJob(queue: string, original?: JobDetails): Promise<boolean> {
       },
     ],
     run: (values) =>
-      api.change('addJob', {
+      api.change(ACTIONS.addJob, {
         queue,
         payload: new RawPayload(values.payload!),
         priority: optionalNumber(values, 'priority'),
@@ -180,17 +184,17 @@ export async function runTestJob(): Promise<void> {
   const started = performance.now();
   try {
     const payload = { sent: new Date().toISOString() };
-    await api.change('addJob', { queue, payload });
+    await api.change(ACTIONS.addJob, { queue, payload });
     const { jobs } = await api.change<{
       jobs: readonly { id: string; lease_id: string }[];
-    }>('leaseJobs', { queue, max_jobs: 1 });
+    }>(ACTIONS.leaseJobs, { queue, max_jobs: 1 });
     for (const { id, lease_id } of jobs) {
-      await api.change('endJob', { job_id: id, lease_id });
+      await api.change(ACTIONS.endJob, { job_id: id, lease_id });
     }
     const ms = Math.round(performance.now() - started);
     notify(`The test job was stored, given to a worker and acknowledged in ${ms} ms.`);
     // If a concurrent test has a job in the queue, that test deletes the queue.
-    await api.change('deleteQueue', { queue, only_empty: 'true' }).catch(() => {});
+    await api.change(ACTIONS.deleteQueue, { queue, only_empty: 'true' }).catch(() => {});
   } catch (error) {
     notify(`The test job failed: ${(error as Error).message}`);
   }

@@ -2,6 +2,7 @@
 
 import { useState } from 'preact/hooks';
 import type { ValuePage, ValueText } from '../../base/reports/inspection.js';
+import { ACTIONS } from '../actions.js';
 import { Empty, Loaded } from '../components/card.js';
 import { Button } from '../components/controls.js';
 import { confirmAction, Drawer, optionalNumber } from '../components/dialog.js';
@@ -156,7 +157,7 @@ async function deleteKey({ db, key }: ValuePage): Promise<void> {
     text: `${keyLabel(db, key)} will be deleted permanently.`,
     verb: 'Delete',
     isDestructive: true,
-    run: () => api.change('deleteKey', { db, key }),
+    run: () => api.change(ACTIONS.deleteKey, { db, key }),
     done: 'The key was deleted.',
   });
   if (isDeleted) close();
@@ -170,7 +171,7 @@ function expireKey({ db, key, ttl_ms }: ValuePage): Promise<boolean> {
     verb: 'Set TTL',
     fields: [{ name: 'ttl', label: 'Seconds', value }],
     run: (values) =>
-      api.change('expireKey', { db, key, ttl: optionalNumber(values, 'ttl') ?? null }),
+      api.change(ACTIONS.expireKey, { db, key, ttl: optionalNumber(values, 'ttl') ?? null }),
     done: 'The TTL was changed.',
   });
 }

@@ -2,6 +2,7 @@
 
 import type { KeyRulesReport, RuleUsage } from '../../base/reports/inspection.js';
 import { ruleName, ruleProblem } from '../../base/reports/rule-labels.js';
+import { ACTIONS } from '../actions.js';
 import { Card } from '../components/card.js';
 import { Button } from '../components/controls.js';
 import { confirmAction } from '../components/dialog.js';
@@ -44,7 +45,7 @@ export function KeyRules() {
         { name: 'cache', label: 'Cache prefixes', value: prefixesOf('cache') },
         { name: 'kept', label: 'Kept prefixes', value: prefixesOf('kept') },
       ],
-      run: ({ cache = '', kept = '' }) => api.change('setKeyRules', { cache, kept }),
+      run: ({ cache = '', kept = '' }) => api.change(ACTIONS.setKeyRules, { cache, kept }),
       done: 'The key rules are saved.',
     });
   const tools = (

@@ -1,8 +1,7 @@
 // The figures at the top of the overview. Each shows the worst shard or member.
 
 import type { DiagnosedShard } from '../../gateway/diagnosis/diagnosis-types.js';
-import type { MailQueueFigures } from '../../mail/queue/mail-entry.js';
-import { bytes, count, duration, pluralize, shortId, type Tone } from '../format.js';
+import { bytes, duration, shortId, type Tone } from '../format.js';
 
 export interface Headline {
   readonly title: string;
@@ -33,24 +32,6 @@ export function headlinesOf(shards: readonly DiagnosedShard[]): Headline[] {
       ...backupAge(worst((shard) => (reachable(shard) ? backupSeverity(shard) : -1))),
     },
   ];
-}
-
-export function mailHeadline(queue: MailQueueFigures): Headline {
-  const { messages, deferred, held, old = 0, nodes, active_nodes: active } = queue;
-  const parts = [
-    ...(deferred > 0 ? [`${count(deferred)} deferred`] : []),
-    ...(old > 0 ? [`${count(old)} older than an hour`] : []),
-    ...(held > 0 ? [`${count(held)} on hold`] : []),
-    nodes === 0 ? 'no mail node' : `${active} of ${pluralize(nodes, 'node')} in service`,
-  ];
-  const degraded = active < nodes || old > 0 ? 'odd' : undefined;
-  return {
-    title: 'Mail queue',
-    value: messages === 0 ? 'Empty' : pluralize(messages, 'message'),
-    note: parts.join(', '),
-    tone: nodes > 0 && active === 0 ? 'bad' : degraded,
-    view: 'mail/queue',
-  };
 }
 
 function inShard({ id }: DiagnosedShard): string {

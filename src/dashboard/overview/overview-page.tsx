@@ -2,37 +2,37 @@
 
 import type { Overview } from '../../gateway/api-types.js';
 import type { ClusterDiagnosis } from '../../gateway/diagnosis/diagnosis-types.js';
-import type { MailQueueFigures } from '../../mail/queue/mail-entry.js';
 import { Advice } from '../components/advice.js';
 import { Card, Empty, Loaded } from '../components/card.js';
 import { Icon } from '../components/icon.js';
 import { MemberNotice } from '../components/member-notice.js';
 import { Meter } from '../components/values.js';
 import { shortId } from '../format.js';
+import type { DashboardView } from '../shell/app.js';
 import { useSession } from '../shell/session.js';
 import { linkTo } from '../shell/url.js';
-import { headlinesOf, mailHeadline } from './headlines.js';
+import { headlinesOf } from './headlines.js';
 import { LoadCharts } from './load-charts.js';
 import { ShardMap } from './shard-map.js';
 
-export function OverviewPage() {
+export function OverviewPage({ views }: { views: readonly DashboardView[] }) {
   const session = useSession();
   const overview = session.overview.data;
   return (
     <>
       {overview?.cluster.health === 'no_quorum' && <MinorityNotice overview={overview} />}
       <Loaded from={session.diagnosis}>
-        {({ shards, mail }: Diagnosis) => (
+        {(diagnosis) => (
           <>
-            <Headlines shards={shards} mail={mail} />
+            <Headlines diagnosis={diagnosis} views={views} />
             <div class="columns">
               <Card title="Members" tools={<a href={linkTo('cluster')}>Compare nodes</a>}>
-                {shards.map((shard) => (
+                {diagnosis.shards.map((shard) => (
                   <ShardMap key={shard.id} shard={shard} />
                 ))}
               </Card>
               <Card title="Findings">
-                <Findings shards={shards} />
+                <Findings shards={diagnosis.shards} />
               </Card>
             </div>
           </>
@@ -53,10 +53,10 @@ function MinorityNotice({ overview: { answered_by: self } }: { overview: Overvie
   );
 }
 
-type Diagnosis = ClusterDiagnosis & { readonly mail?: MailQueueFigures | null | undefined };
-
-function Headlines({ shards, mail }: Pick<Diagnosis, 'shards' | 'mail'>) {
-  const headlines = [...headlinesOf(shards), ...(mail ? [mailHeadline(mail)] : [])];
+function Headlines(props: { diagnosis: ClusterDiagnosis; views: readonly DashboardView[] }) {
+  const { diagnosis, views } = props;
+  const added = views.flatMap(({ headline }) => headline?.(diagnosis) ?? []);
+  const headlines = [...headlinesOf(diagnosis.shards), ...added];
   return (
     <div class="headlines">
       {headlines.map(({ title, value, note, tone = '', share, view }) => (

@@ -11,6 +11,7 @@ import { MemberNotice } from '../components/member-notice.js';
 import { api, hasStatus } from '../connection.js';
 import { shortId } from '../format.js';
 import { members, NotMemberError } from '../members.js';
+import type { Headline } from '../overview/headlines.js';
 import { useEvents } from './events.js';
 import { LOGIN, logOut } from './login.js';
 import { UrlContext } from './navigation.js';
@@ -24,6 +25,8 @@ export interface DashboardView {
   readonly name: IconName;
   readonly title: string;
   readonly Page: FunctionComponent;
+  /** A figure for the top of the overview; null if there is nothing to show. */
+  readonly headline?: (diagnosis: ClusterDiagnosis) => Headline | null;
 }
 
 const USER_REFRESH_MS = 30_000;

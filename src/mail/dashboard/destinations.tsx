@@ -18,7 +18,7 @@ import type {
   OutcomeCounts,
   WarmUpBudget,
 } from '../queue/mail-entry.js';
-import { SCAN_SIZE, SCAN_TIMEOUT_MS } from './mail-actions.js';
+import { SCAN_SIZE, SCAN_TIMEOUT_MS } from './queue-actions.js';
 
 const DESTINATIONS_SHOWN = 25;
 const POLL_MS = 3000;

@@ -22,7 +22,7 @@ import type {
   MessageHistory,
   RecipientOutcome,
 } from '../history/history-types.js';
-import { LOGIN_LABEL, SCAN_TIMEOUT_MS } from './mail-actions.js';
+import { LOGIN_LABEL, SCAN_TIMEOUT_MS } from './queue-actions.js';
 
 const PATH = 'v1/mail/history';
 /** A search reads many events, so it is polled less often than other views. */

@@ -9,6 +9,7 @@ import { age, bytes, count, relativeTime } from '../../dashboard/format.js';
 import { useApi } from '../../dashboard/shell/polling.js';
 import { useSession } from '../../dashboard/shell/session.js';
 import type { MailNode } from '../base/node-types.js';
+import { MAIL_ACTIONS } from './actions.js';
 
 function stateText({ state, silent_since: since }: MailNode): string {
   if (since === undefined) return state;
@@ -108,7 +109,7 @@ function enterMaintenance(id: string, nodes: readonly MailNode[]): Promise<boole
     title: `Take ${id} out of service`,
     text: `${id} finishes its transactions and accepts no new clients, even after a restart, until it is put back into service. ${rest}`,
     verb: 'Take out of service',
-    run: () => api.change('leaveService', { node: id }),
+    run: () => api.change(MAIL_ACTIONS.leaveService, { node: id }),
     done: `${id} is finishing its work.`,
   });
 }
@@ -118,7 +119,7 @@ function exitMaintenance(id: string): Promise<boolean> {
     title: `Put ${id} back into service`,
     text: `${id} accepts clients and delivers mail again.`,
     verb: 'Put back into service',
-    run: () => api.change('returnToService', { node: id }),
+    run: () => api.change(MAIL_ACTIONS.returnToService, { node: id }),
     done: `${id} is coming back.`,
   });
 }
@@ -128,7 +129,7 @@ function removeNode(id: string): Promise<boolean> {
     title: `Remove ${id}`,
     text: `${id} is not running and will be removed from this list. It reappears if it restarts.`,
     verb: `Remove ${id}`,
-    run: () => api.change('removeMailNode', { node: id }),
+    run: () => api.change(MAIL_ACTIONS.removeMailNode, { node: id }),
     done: `${id} was removed.`,
   });
 }

@@ -23,13 +23,13 @@ import {
   ADDRESS_HINT,
   download,
   LOGIN_LABEL,
-  MAIL_ACTIONS,
   mailActions,
   messagePath,
+  QUEUE_ACTIONS,
   SCAN_SIZE,
   SCAN_TIMEOUT_MS,
   WAITING_STATES,
-} from './mail-actions.js';
+} from './queue-actions.js';
 
 const RECIPIENTS_SHOWN = 2;
 const NULL_SENDER = 'a delivery status notification';
@@ -185,9 +185,9 @@ function QueuedMessage({ id }: { id: string }) {
 }
 
 /** Some recipients can be resent while others are still deferred. */
-function actionsFor({ kept, state }: MailDetails): typeof MAIL_ACTIONS {
+function actionsFor({ kept, state }: MailDetails): typeof QUEUE_ACTIONS {
   const states = kept === undefined ? [] : [state];
-  return MAIL_ACTIONS.map((action) => (action.verb === 'Resend' ? { ...action, states } : action));
+  return QUEUE_ACTIONS.map((action) => (action.verb === 'Resend' ? { ...action, states } : action));
 }
 
 function factsOf(mail: MailDetails): FactRows {

@@ -8,6 +8,7 @@ import { api } from '../../dashboard/connection.js';
 import { useApi } from '../../dashboard/shell/polling.js';
 import { useSession } from '../../dashboard/shell/session.js';
 import type { ConfiguredLimit, Override } from '../list-types.js';
+import { MAIL_ACTIONS } from './actions.js';
 
 const columns: readonly TableColumn<Override>[] = [
   { name: 'Limit', cell: ({ limit }) => limit },
@@ -50,7 +51,7 @@ function edit(limit: string, old?: Override): Promise<boolean> {
       { name: 'burst', label: 'Burst', value: old?.burst ?? '', hint: 'Default: the maximum.' },
     ],
     run: ({ per, burst, ...values }) =>
-      api.change('setOverride', {
+      api.change(MAIL_ACTIONS.setOverride, {
         limit,
         ...(old ?? { only_new: true }),
         ...values,
@@ -69,7 +70,7 @@ function overrideButtons(override: Override) {
       title: `Remove the override of ${about}`,
       text: 'The limit, or a less specific override, applies again.',
       verb: 'Remove',
-      run: () => api.change('removeOverride', { limit, target }),
+      run: () => api.change(MAIL_ACTIONS.removeOverride, { limit, target }),
       done: 'The override is removed.',
     });
   return (

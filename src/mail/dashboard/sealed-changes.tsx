@@ -26,6 +26,11 @@ interface SealedChange<Result> extends Omit<Confirmation, 'run'> {
   readonly show?: (result: Result) => ComponentChildren;
 }
 
+const RELAY_ROUTE = 'POST v1/mail/sealed-requests';
+/** A mail node may take long, as for the purge of a login. */
+const RELAY_TIMEOUT_MS = 60_000;
+/** The name of the last valid token in `api.secrets`. */
+const TOKEN_SECRET = 'mail token';
 const TOKEN = /^\w+\.\d+\.[\w.@+-]+\.[\w-]{43}$/;
 
 async function send(token: string, request: Omit<MailNodeRequest, 'at'>): Promise<unknown> {
@@ -35,10 +40,13 @@ async function send(token: string, request: Omit<MailNodeRequest, 'at'>): Promis
   if (!TOKEN.test(token))
     throw new Error('Enter a mail token, as helios-cli smtp token prints it.');
   const sealed = await sealText(token, { ...request, at: Date.now() });
-  const answer = await api.relay({ claim: claimOf(token), sealed });
+  const body = { claim: claimOf(token), sealed };
+  const answer = await api.change<{ sealed: string }>(RELAY_ROUTE, body, {
+    msMax: RELAY_TIMEOUT_MS,
+  });
   const reply = await openText<MailNodeReply>(token, answer.sealed, sealed);
   if (reply === null) throw new Error('The reply is not from a mail node. Check before you retry.');
-  api.mailToken = token;
+  api.secrets.set(TOKEN_SECRET, token);
   if ('error' in reply) throw new Error(reply.error);
   return reply.result;
 }
@@ -49,7 +57,7 @@ export async function confirmSealedChange<Result>(change: SealedChange<Result>):
     name: 'token',
     label: 'Mail token',
     type: 'password',
-    value: api.mailToken,
+    value: api.secrets.get(TOKEN_SECRET) ?? '',
     isRequired: true,
     hint: (
       <>

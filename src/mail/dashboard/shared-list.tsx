@@ -10,7 +10,7 @@ import { count, shortList } from '../../dashboard/format.js';
 import { useUrl } from '../../dashboard/shell/navigation.js';
 import { useApi } from '../../dashboard/shell/polling.js';
 import { withQuery } from '../../dashboard/shell/url.js';
-import type { MailNode } from '../../gateway/api-types.js';
+import type { MailNode } from '../base/node-types.js';
 import type { ListPage } from '../list-types.js';
 
 interface ListProps<Item> {

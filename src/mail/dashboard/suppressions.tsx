@@ -10,7 +10,8 @@ import { useUrl } from '../../dashboard/shell/navigation.js';
 import { notify } from '../../dashboard/shell/notification.js';
 import { useSession } from '../../dashboard/shell/session.js';
 import type { Suppression } from '../list-types.js';
-import { ADDRESS_HINT } from './mail-actions.js';
+import { MAIL_ACTIONS } from './actions.js';
+import { ADDRESS_HINT } from './queue-actions.js';
 import { SharedList, timeOr } from './shared-list.js';
 
 const TITLE = 'Suppress addresses';
@@ -41,7 +42,7 @@ async function add(shownLogin = ''): Promise<void> {
       { name: 'reason', label: 'Reason', hint: 'Refused senders see it.' },
     ],
     run: async ({ addresses = '', login, reason }) => {
-      result = await api.change('addSuppressions', {
+      result = await api.change(MAIL_ACTIONS.addSuppressions, {
         addresses: addresses.split('\n').filter((line) => line.trim() !== ''),
         login: login?.trim() || undefined,
         reason: reason?.trim(),
@@ -60,7 +61,8 @@ function removeButton({ address, login }: Suppression) {
       title: `Remove ${address}`,
       text: `This removes its entry ${whose}. Any other entries of this address stay.`,
       verb: 'Remove',
-      run: () => api.change('removeSuppression', { address, login: login ?? ':everybody' }),
+      run: () =>
+        api.change(MAIL_ACTIONS.removeSuppression, { address, login: login ?? ':everybody' }),
       done: `The entry of ${address} is removed.`,
     });
   return (

@@ -1,8 +1,9 @@
 // The dashboard's entry point, and the list of its views.
 //
-// Each view has a folder. shell/ has the login, URLs and polling, and components/ what the views
-// share. Searches and open items live in the URL. A component loads its own data with `useApi`,
-// which polls only while the component is mounted and the browser tab is visible.
+// Each view has a folder in dashboard/, or is the dashboard/ folder of its product. shell/ has the
+// login, URLs and polling, and components/ what the views share. Searches and open items live in
+// the URL. A component loads its own data with `useApi`, which polls only while the component is
+// mounted and the browser tab is visible.
 
 import { render } from 'preact';
 import { ActivityPage } from '../../dashboard/activity/activity-page.js';
@@ -12,14 +13,14 @@ import { KeysPage } from '../../dashboard/keys/keys-page.js';
 import { OverviewPage } from '../../dashboard/overview/overview-page.js';
 import { App, type DashboardView } from '../../dashboard/shell/app.js';
 import { redeemLoginCode } from '../../dashboard/shell/login.js';
-import { MailPage } from '../../mail/dashboard/mail-page.js';
+import { MAIL_VIEW } from '../../mail/dashboard/mail-view.js';
 
 const VIEWS: readonly DashboardView[] = [
-  { name: 'overview', title: 'Overview', Page: OverviewPage },
+  { name: 'overview', title: 'Overview', Page: () => <OverviewPage views={VIEWS} /> },
   { name: 'cluster', title: 'Cluster', Page: ClusterPage },
   { name: 'keys', title: 'Keys', Page: KeysPage },
   { name: 'activity', title: 'Activity', Page: ActivityPage },
-  { name: 'mail', title: 'Mail', Page: MailPage },
+  MAIL_VIEW,
   { name: 'jobs', title: 'Jobs', Page: JobsPage },
 ];
 

@@ -2,8 +2,9 @@
 // single node rejects actions that need other members, with the same reason on both interfaces.
 
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { ACTIONS, type ActionName, requestOf } from '../../../src/dashboard/actions.js';
+import { ACTIONS, requestOf } from '../../../src/dashboard/actions.js';
 import { ROLE_ACL_RULES } from '../../../src/gateway/access/roles.js';
+import { MAIL_ACTIONS } from '../../../src/mail/dashboard/actions.js';
 import type { SmtpNode } from '../../../src/mail/node/node.js';
 import { queueIdOf, sendOne } from '../../e2e/smtp/client.js';
 import { startNode, testYaml } from '../../e2e/smtp/node.js';
@@ -14,6 +15,9 @@ import { ask, RespClient } from '../../harness/resp-client.js';
 import { temporaryDirectory } from '../../harness/temporary-directory.js';
 import { eventually } from '../../harness/waiting.js';
 import { at, cli, jsonAt } from '../cli/run-cli.js';
+
+const ROUTES = { ...ACTIONS, ...MAIL_ACTIONS };
+type ActionName = keyof typeof ROUTES;
 
 interface ActionCase {
   /** The first user is authorized, and the second is not. */
@@ -361,13 +365,13 @@ const CASES: Readonly<Record<ActionName, ActionCase>> = {
   },
 };
 
-it.each(Object.keys(ACTIONS) as ActionName[])(
+it.each(Object.keys(ROUTES) as ActionName[])(
   'the dashboard action %s behaves the same over HTTP and in helios-cli',
   async (name) => {
     const { users, given = async () => '', input, cli: words, seen, atMailNode } = CASES[name];
     const [allowedUser, deniedUser] = users;
     const overHttp = (user: string, id: string) => {
-      const { method, path, body } = requestOf(name, input(id));
+      const { method, path, body } = requestOf(ROUTES[name], input(id));
       return http(daemon, method, `/${path}`, body, tokens.get(user));
     };
     const withCli = (user: string, id: string) =>

@@ -1,13 +1,14 @@
 // The dashboard's URLs, and the figures at the top of its overview.
 
 import { expect, it } from 'vitest';
-import { headlinesOf, mailHeadline } from '../../../src/dashboard/overview/headlines.js';
+import { headlinesOf } from '../../../src/dashboard/overview/headlines.js';
 import { withFindings } from '../../../src/dashboard/shell/summary.js';
 import { linkTo, parseUrl } from '../../../src/dashboard/shell/url.js';
 import type {
   DiagnosedShard,
   MemberResources,
 } from '../../../src/gateway/diagnosis/diagnosis-types.js';
+import { mailHeadline } from '../../../src/mail/dashboard/headline.js';
 
 it.each([
   ['/', '', 'overview', '', {}],

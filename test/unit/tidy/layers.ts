@@ -58,7 +58,7 @@ export const MAY_IMPORT: Readonly<Record<string, string>> = {
   gateway: `client/calls client/coordination client/jobs store/server store/keyspace store/machine/audit-log
     store/machine/acl/users store/resp store/replica/group store/metrics store/settings
     diagnostics service ${SHARED}`,
-  dashboard: `mail/queue/mail-entry ${BROWSER}`,
+  dashboard: BROWSER,
   'mail/dashboard': `dashboard mail/base/ ${BROWSER}`,
   'programs/dashboard': 'dashboard mail/dashboard',
   deploy: `cli mail/cli client/calls store/backup store/settings diagnostics mail ${MAIL}`,

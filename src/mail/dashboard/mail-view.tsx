@@ -1,11 +1,15 @@
-// The Mail view.
+// What mail adds to the dashboard: the Mail view with its sections, and a figure in the overview.
 
 import { Sections, type ViewSection } from '../../dashboard/components/controls.js';
 import { LimitLookup } from '../../dashboard/components/limit-lookup.js';
+import type { DashboardView } from '../../dashboard/shell/app.js';
 import { useUrl } from '../../dashboard/shell/navigation.js';
+import type { ClusterDiagnosis } from '../../gateway/diagnosis/diagnosis-types.js';
+import type { MailQueueFigures } from '../queue/mail-entry.js';
 import { DeliveryChart, LoginDeliveryChart } from './delivery-chart.js';
 import { Destinations } from './destinations.js';
 import { Domains } from './domains.js';
+import { mailHeadline } from './headline.js';
 import { Limits } from './limits.js';
 import { LoginStatsCard } from './login-stats.js';
 import { Logins } from './logins.js';
@@ -26,9 +30,13 @@ const SECTIONS: readonly ViewSection[] = [
   { name: 'nodes', title: 'Nodes', Page: MailNodes },
 ];
 
-export function MailPage() {
-  return <Sections sections={SECTIONS} />;
-}
+export const MAIL_VIEW: DashboardView = {
+  name: 'mail',
+  title: 'Mail',
+  Page: () => <Sections sections={SECTIONS} />,
+  headline: ({ mail }: ClusterDiagnosis & { readonly mail?: MailQueueFigures | null }) =>
+    mail ? mailHeadline(mail) : null,
+};
 
 function LoginsPage() {
   return (

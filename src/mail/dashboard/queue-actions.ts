@@ -1,9 +1,10 @@
 // Actions on queued mail, the same as in `helios-cli queue`.
 
-import type { ActionName } from '../../dashboard/actions.js';
+import type { ActionRoute } from '../../dashboard/actions.js';
 import type { Action, SearchFilter } from '../../dashboard/components/work-list.js';
 import { api } from '../../dashboard/connection.js';
 import { notify } from '../../dashboard/shell/notification.js';
+import { MAIL_ACTIONS } from './actions.js';
 
 export const WAITING_STATES = 'active,incoming,deferred,hold';
 /** A longer timeout, for requests that may scan many messages. */
@@ -21,23 +22,25 @@ export function messagePath(id: string): string {
 /** Mail that is next, or is being delivered, passes through these states within seconds. */
 const SENDING_STATES = ['incoming', 'active', 'deferred'];
 
-function change(name: ActionName): Action['run'] {
+function change(route: ActionRoute): Action['run'] {
   return async (ids, { states, filter, isSelection }) => {
     const isSending = isSelection && (states[0] === 'incoming' || states[0] === 'active');
     // Only a resend by ID alone overrides a suppression. Each kept copy is resent at most once.
-    const isById = isSelection && name === 'resendMail';
+    const isById = isSelection && route === MAIL_ACTIONS.resendMail;
     // A hold can be undone, so it also covers deferred mail that has become due.
-    const state = isSending || name === 'holdMail' ? SENDING_STATES : states;
+    const state = isSending || route === MAIL_ACTIONS.holdMail ? SENDING_STATES : states;
     const input = isById ? { ids } : { ids, state, ...filter };
-    return (await api.change<{ changed: number }>(name, input)).changed;
+    // ../routes/queue.ts says why a change by login has its own path.
+    const target: ActionRoute = 'login' in input ? `${route}/by-login` : route;
+    return (await api.change<{ changed: number }>(target, input)).changed;
   };
 }
 
-export const MAIL_ACTIONS: readonly Action[] = [
+export const QUEUE_ACTIONS: readonly Action[] = [
   {
     verb: 'Retry',
     states: ['deferred'],
-    run: change('retryMail'),
+    run: change(MAIL_ACTIONS.retryMail),
     text: 'Deferred messages are delivered now. This also ends the pauses of destinations.',
     done: 'to be delivered now',
     skips: 'no longer deferred',
@@ -45,7 +48,7 @@ export const MAIL_ACTIONS: readonly Action[] = [
   {
     verb: 'Hold',
     states: ['active', 'incoming', 'deferred'],
-    run: change('holdMail'),
+    run: change(MAIL_ACTIONS.holdMail),
     text: 'They stay until somebody releases them.',
     done: 'on hold',
     skips: 'being delivered, or in another state by now',
@@ -53,7 +56,7 @@ export const MAIL_ACTIONS: readonly Action[] = [
   {
     verb: 'Release',
     states: ['hold'],
-    run: change('releaseMail'),
+    run: change(MAIL_ACTIONS.releaseMail),
     text: 'They are delivered now. This also ends the pauses of destinations.',
     done: 'released',
     skips: 'no longer on hold',
@@ -61,7 +64,7 @@ export const MAIL_ACTIONS: readonly Action[] = [
   {
     verb: 'Resend',
     states: ['failed'],
-    run: change('resendMail'),
+    run: change(MAIL_ACTIONS.resendMail),
     text: 'Messages with a kept copy are sent to their failed recipients again.',
     done: 'resent',
     skips: 'no copy is kept, or the recipients are refused',
@@ -72,14 +75,14 @@ export const MAIL_ACTIONS: readonly Action[] = [
     done: 'deleted',
     skips: 'being delivered, or in another state by now',
     text: 'They are deleted permanently. Senders are not notified.',
-    run: change('deleteMail'),
+    run: change(MAIL_ACTIONS.deleteMail),
   },
 ];
 
 /** In a search by recipient, the confirmations say what happens to the other recipients. */
 export function mailActions({ to }: SearchFilter): readonly Action[] {
-  if (to === undefined) return MAIL_ACTIONS;
-  return MAIL_ACTIONS.map((action) =>
+  if (to === undefined) return QUEUE_ACTIONS;
+  return QUEUE_ACTIONS.map((action) =>
     action.verb === 'Delete'
       ? {
           ...action,
