@@ -1,13 +1,12 @@
 // Encrypts records with AES-256-GCM under `lists.secret`, as `<secret ID>.<base64>`. A record is
 // bound to its name, so it cannot be copied to another name.
 
-import { createCipheriv, createDecipheriv, createHmac, hkdfSync, randomBytes } from 'node:crypto';
+import { createHmac, hkdfSync, randomBytes } from 'node:crypto';
 import { type Kind, kind, list } from '../../config/kinds.js';
 import { InvalidValue } from '../../config/problem.js';
+import { NONCE_BYTES, seal, unseal } from '../../platform/crypto/aes-gcm.js';
 
 const SECRET_LENGTH_MIN = 32;
-const NONCE_BYTES = 12;
-const TAG_BYTES = 16;
 
 /** The store holds the IDs, against which a short secret could be brute-forced. */
 export const listSecrets: Kind<readonly string[]> = list(
@@ -43,9 +42,7 @@ export class Sealer {
 
   seal(name: string, text: string, secretId: string): string {
     const nonce = randomBytes(NONCE_BYTES);
-    const cipher = createCipheriv('aes-256-gcm', this.#keyById.get(secretId)!, nonce);
-    cipher.setAAD(Buffer.from(name));
-    const bytes = Buffer.concat([nonce, cipher.update(text), cipher.final(), cipher.getAuthTag()]);
+    const bytes = Buffer.concat([nonce, seal(this.#keyById.get(secretId)!, nonce, text, name)]);
     return `${secretId}.${bytes.toString('base64')}`;
   }
 
@@ -54,12 +51,9 @@ export class Sealer {
     const id = secretIdOf(sealed);
     const key = this.#keyById.get(id);
     const bytes = Buffer.from(sealed.slice(id.length + 1), 'base64');
-    if (key === undefined || bytes.length < NONCE_BYTES + TAG_BYTES) return null;
-    const decipher = createDecipheriv('aes-256-gcm', key, bytes.subarray(0, NONCE_BYTES));
-    decipher.setAAD(Buffer.from(name)).setAuthTag(bytes.subarray(-TAG_BYTES));
-    const text = decipher.update(bytes.subarray(NONCE_BYTES, -TAG_BYTES));
+    if (key === undefined) return null;
     try {
-      return Buffer.concat([text, decipher.final()]).toString();
+      return String(unseal(key, bytes.subarray(0, NONCE_BYTES), bytes.subarray(NONCE_BYTES), name));
     } catch {
       return null;
     }

@@ -5,7 +5,8 @@
 // The history keeps a hash of the first three parts. They are the whole token of version 0.11.0,
 // and of a node that has not read the key yet.
 
-import { createCipheriv, createDecipheriv, createHash, createHmac } from 'node:crypto';
+import { createHash, createHmac } from 'node:crypto';
+import { NONCE_BYTES, seal, unseal } from '../../platform/crypto/aes-gcm.js';
 import type { Entropy } from '../../platform/crypto/entropy.js';
 import type { Clock } from '../../platform/time/clock.js';
 import { asciiDomain, domainMatcher, domainOf } from '../address/domains.js';
@@ -64,9 +65,6 @@ const FIELDS = {
   feedback: { name: 'CFBL-Feedback-ID', separator: ':' },
 };
 const TOKEN = /^((\w{1,40})[.:](\d{1,5})[.:][\da-f]{24})\b(?:[.:]([\w-]+))?/;
-const CIPHER = 'aes-256-gcm';
-const NONCE_BYTES = 12;
-const TAG_BYTES = 16;
 const HASH_LENGTH = 16;
 const DIGEST_BYTES = 4;
 /** The most recipients of a transaction. */
@@ -109,9 +107,8 @@ export class ReportTokens {
     const plaintext = key && plaintextOf(message, recipients, clock.now(), key, prefix);
     const hash = hashOf(prefix);
     if (plaintext === null) return { field: `${name}: ${prefix}\r\n`, hash };
-    const cipher = createCipheriv(CIPHER, key!, nonce).setAAD(Buffer.from(prefix));
-    const seal = Buffer.concat([cipher.update(plaintext), cipher.final(), cipher.getAuthTag()]);
-    return { field: `${name}: ${prefix}${separator}${seal.toString('base64url')}\r\n`, hash };
+    const sealed = seal(key!, nonce, plaintext, prefix).toString('base64url');
+    return { field: `${name}: ${prefix}${separator}${sealed}\r\n`, hash };
   }
 
   /** Null if the seal is missing, forged, expired, or made by another cluster. */
@@ -204,12 +201,10 @@ function digestOf(address: string, key: Buffer, prefix: string): Buffer {
   return hmac.digest().subarray(0, DIGEST_BYTES);
 }
 
-function decrypt(key: Buffer, prefix: string, seal: Buffer): Buffer | null {
+function decrypt(key: Buffer, prefix: string, sealed: Buffer): Buffer | null {
   const nonce = Buffer.from(prefix.slice(-2 * NONCE_BYTES), 'hex');
   try {
-    const decipher = createDecipheriv(CIPHER, key, nonce, { authTagLength: TAG_BYTES });
-    decipher.setAAD(Buffer.from(prefix)).setAuthTag(seal.subarray(-TAG_BYTES));
-    return Buffer.concat([decipher.update(seal.subarray(0, -TAG_BYTES)), decipher.final()]);
+    return unseal(key, nonce, sealed, prefix);
   } catch {
     return null;
   }

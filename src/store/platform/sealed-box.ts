@@ -2,23 +2,21 @@
 // AES-256-GCM. Keys and sealed texts are hexadecimal.
 
 import {
-  createCipheriv,
-  createDecipheriv,
   createPrivateKey,
   createPublicKey,
   diffieHellman,
   hkdfSync,
   type KeyObject,
 } from 'node:crypto';
+import { NONCE_BYTES, seal, unseal } from '../../platform/crypto/aes-gcm.js';
 import type { Entropy } from '../../platform/crypto/entropy.js';
 
 /** The DER encodings of X25519 keys, up to the 32 bytes of the key itself. */
 const PKCS8_PREFIX = '302e020100300506032b656e04220420';
 const SPKI_PREFIX = '302a300506032b656e032100';
 const KEY_BYTES = 32;
-const TAG_BYTES = 16;
 /** A constant nonce is safe because each cipher key is used once. */
-const NONCE = Buffer.alloc(12);
+const NONCE = Buffer.alloc(NONCE_BYTES);
 
 export class SealingKey {
   readonly publicKey: string;
@@ -35,9 +33,7 @@ export class SealingKey {
   static seal(text: string, recipient: string, entropy: Entropy): string {
     const ephemeral = new SealingKey(entropy.bytes(KEY_BYTES).toString('hex'));
     const key = ephemeral.agree(recipient, ephemeral.publicKey + recipient);
-    const cipher = createCipheriv('aes-256-gcm', key, NONCE);
-    const encrypted = Buffer.concat([cipher.update(text), cipher.final(), cipher.getAuthTag()]);
-    return ephemeral.publicKey + encrypted.toString('hex');
+    return ephemeral.publicKey + seal(key, NONCE, text).toString('hex');
   }
 
   /** Null if the text is damaged or was sealed to another key. */
@@ -45,13 +41,7 @@ export class SealingKey {
     const sender = sealed.slice(0, 2 * KEY_BYTES);
     const bytes = Buffer.from(sealed.slice(sender.length), 'hex');
     try {
-      const key = this.agree(sender, sender + this.publicKey);
-      const cipher = createDecipheriv('aes-256-gcm', key, NONCE, { authTagLength: TAG_BYTES });
-      cipher.setAuthTag(bytes.subarray(-TAG_BYTES));
-      return Buffer.concat([
-        cipher.update(bytes.subarray(0, -TAG_BYTES)),
-        cipher.final(),
-      ]).toString();
+      return unseal(this.agree(sender, sender + this.publicKey), NONCE, bytes).toString();
     } catch {
       return null;
     }

@@ -2,17 +2,15 @@
 // entry derive from the configured token, so a copy of the store reveals no token, and configuring
 // another token starts a new entry.
 
-import { createCipheriv, createDecipheriv, hkdfSync } from 'node:crypto';
+import { hkdfSync } from 'node:crypto';
 import { reasonOf } from '../../../base/errors.js';
 import type { JobStore } from '../../../client/jobs/store.js';
 import type { Logger } from '../../../observe/logger.js';
+import { NONCE_BYTES, seal, unseal } from '../../../platform/crypto/aes-gcm.js';
 import { systemEntropy } from '../../../platform/crypto/entropy.js';
 import { type MailKeys, mailKeys } from '../../keys.js';
 
-const CIPHER = 'aes-256-gcm';
 const KEY_BYTES = 32;
-const NONCE_BYTES = 12;
-const TAG_BYTES = 16;
 
 export class RefreshTokenStore {
   readonly #store: Pick<JobStore, 'command'>;
@@ -59,20 +57,10 @@ function deriveKey(configured: string, purpose: 'name' | 'key'): Buffer {
 
 function encrypt(token: string, key: Buffer): string {
   const nonce = systemEntropy.bytes(NONCE_BYTES);
-  const cipher = createCipheriv(CIPHER, key, nonce);
-  return Buffer.concat([nonce, cipher.update(token), cipher.final(), cipher.getAuthTag()]).toString(
-    'base64',
-  );
+  return Buffer.concat([nonce, seal(key, nonce, token)]).toString('base64');
 }
 
 function decrypt(sealed: string, key: Buffer): string {
   const bytes = Buffer.from(sealed, 'base64');
-  const cipher = createDecipheriv(CIPHER, key, bytes.subarray(0, NONCE_BYTES), {
-    authTagLength: TAG_BYTES,
-  });
-  cipher.setAuthTag(bytes.subarray(-TAG_BYTES));
-  return Buffer.concat([
-    cipher.update(bytes.subarray(NONCE_BYTES, -TAG_BYTES)),
-    cipher.final(),
-  ]).toString();
+  return unseal(key, bytes.subarray(0, NONCE_BYTES), bytes.subarray(NONCE_BYTES)).toString();
 }
