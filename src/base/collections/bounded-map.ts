@@ -3,7 +3,7 @@
 
 const SIZE_MAX = 5_000;
 
-export class BoundedMap<Value> extends Map<string, Value> {
+export class BoundedMap<Value, Key = string> extends Map<Key, Value> {
   readonly #sizeMax: number;
 
   constructor(sizeMax = SIZE_MAX) {
@@ -11,7 +11,7 @@ export class BoundedMap<Value> extends Map<string, Value> {
     this.#sizeMax = sizeMax;
   }
 
-  override set(key: string, value: Value): this {
+  override set(key: Key, value: Value): this {
     this.delete(key);
     super.set(key, value);
     if (this.size > this.#sizeMax) this.delete(this.keys().next().value!);

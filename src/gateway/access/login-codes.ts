@@ -1,6 +1,7 @@
 // One-time login codes, valid only on the node that issued them. They let a program print a
 // dashboard URL that opens without a password.
 
+import { BoundedMap } from '../../base/collections/bounded-map.js';
 import type { Entropy } from '../../platform/crypto/entropy.js';
 import type { Clock } from '../../platform/time/clock.js';
 import type { User } from '../../store/machine/acl/users.js';
@@ -18,7 +19,7 @@ export class LoginCodes {
   readonly #access: Pick<Access, 'users'>;
   readonly #clock: Clock;
   readonly #entropy: Entropy;
-  readonly #grantsByCode = new Map<string, Grant>();
+  readonly #grantsByCode = new BoundedMap<Grant>(CODES_MAX);
 
   constructor(access: Pick<Access, 'users'>, clock: Clock, entropy: Entropy) {
     this.#access = access;
@@ -30,8 +31,6 @@ export class LoginCodes {
     const code = this.#entropy.bytes(18).toString('base64url');
     const until = this.#clock.monotonic() + CODE_TTL_MS;
     this.#grantsByCode.set(code, { name, number, passwordSince, until });
-    const [oldest] = this.#grantsByCode.keys();
-    if (this.#grantsByCode.size > CODES_MAX) this.#grantsByCode.delete(oldest!);
     return code;
   }
 

@@ -1,6 +1,7 @@
 // Rate-limits failed logins on this node, per client address and per user.
 
 import { splitHostPort } from '../../base/addresses/host-port.js';
+import { BoundedMap } from '../../base/collections/bounded-map.js';
 import type { Clock } from '../../platform/time/clock.js';
 
 interface Limit {
@@ -16,9 +17,9 @@ const ENTRIES_MAX = 10_000;
 export class Throttle {
   readonly #clock: Clock;
   /** When each address's or user's failures expire, in monotonic ms. */
-  readonly #failureExpiries = new Map<string, number>();
+  readonly #failureExpiries = new BoundedMap<number>(ENTRIES_MAX);
   /** Address-user pairs that have logged in. An attacker's guesses cannot lock them out. */
-  readonly #knownLogins = new Set<string>();
+  readonly #knownLogins = new BoundedMap<true>(ENTRIES_MAX);
 
   constructor(clock: Clock) {
     this.#clock = clock;
@@ -39,10 +40,7 @@ export class Throttle {
   }
 
   succeeded(remote: string, user: string): void {
-    const entry = `${clientNetworkOf(remote)} ${user}`;
-    this.#knownLogins.delete(entry);
-    this.#knownLogins.add(entry);
-    dropOldest(this.#knownLogins);
+    this.#knownLogins.set(`${clientNetworkOf(remote)} ${user}`, true);
   }
 
   #remainingWaitMs(key: string, { burst, refillMs }: Limit): number {
@@ -52,16 +50,8 @@ export class Throttle {
 
   #recordFailure(key: string, { refillMs }: Limit): void {
     const until = Math.max(this.#failureExpiries.get(key) ?? 0, this.#clock.monotonic());
-    this.#failureExpiries.delete(key);
     this.#failureExpiries.set(key, until + refillMs);
-    dropOldest(this.#failureExpiries);
   }
-}
-
-function dropOldest(entries: Map<string, unknown> | Set<string>): void {
-  if (entries.size <= ENTRIES_MAX) return;
-  const [oldest] = entries.keys();
-  entries.delete(oldest!);
 }
 
 /** The IPv4 address, or the /64 prefix for IPv6, where one host has many addresses. */

@@ -4,6 +4,7 @@
 //
 // A token is revoked on logout, and when its user is deleted, disabled or given a new password.
 
+import { BoundedMap } from '../../base/collections/bounded-map.js';
 import type { Entropy } from '../../platform/crypto/entropy.js';
 import type { User } from '../../store/machine/acl/users.js';
 import { endLoginCommand } from '../../store/server/acl/user-writes.js';
@@ -48,7 +49,7 @@ export class Tokens {
   readonly #signer: Signer;
   readonly #entropy: Entropy;
   /** Caches verified tokens, because verifying a signature takes about 0.1 ms. */
-  readonly #verifiedTokens = new Map<string, VerifiedToken>();
+  readonly #verifiedTokens = new BoundedMap<VerifiedToken>(CACHED_TOKENS_MAX);
 
   constructor(server: Server, signer: Signer, entropy: Entropy) {
     this.#server = server;
@@ -110,8 +111,6 @@ export class Tokens {
     const token = JSON.parse(Buffer.from(payload, 'base64url').toString()) as Token;
     const verified = { token, signer };
     this.#verifiedTokens.set(text, verified);
-    const [oldest] = this.#verifiedTokens.keys();
-    if (this.#verifiedTokens.size > CACHED_TOKENS_MAX) this.#verifiedTokens.delete(oldest!);
     return verified;
   }
 }

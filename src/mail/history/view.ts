@@ -1,6 +1,7 @@
 // One reader's view of the history. It loads the index from the newest segment backwards, as far as
 // needed, and caches events. Events that no node has indexed yet are indexed in memory.
 
+import { BoundedMap } from '../../base/collections/bounded-map.js';
 import { decodeEvents } from './events.js';
 import type { MailEvent } from './history-types.js';
 import { conditionsOf, type HistoryQuery } from './query.js';
@@ -40,7 +41,7 @@ export class HistoryView {
   /** The segments after the end of the index, oldest first. */
   readonly #tail: IndexSegment[] = [];
   /** Least recently used first. */
-  readonly #cache = new Map<IndexSegment, readonly MailEvent[]>();
+  readonly #cache = new BoundedMap<readonly MailEvent[], IndexSegment>(CACHED_SEGMENTS_MAX);
   /** The number of segments that were read from the store. */
   segmentReads = 0;
 
@@ -141,8 +142,7 @@ export class HistoryView {
 
   /** Newest first. */
   async #load(segment: IndexSegment): Promise<readonly MailEvent[]> {
-    const cache = this.#cache;
-    let events = cache.get(segment);
+    let events = this.#cache.get(segment);
     if (events === undefined) {
       const range = [segment.firstId, segment.lastId] as const;
       const entries = await readRange(this.#store, this.#keys.events, range, SEGMENT_EVENTS);
@@ -150,9 +150,7 @@ export class HistoryView {
       segment.queueIds ??= queueIdHashes(events);
       this.segmentReads += 1;
     }
-    cache.delete(segment);
-    cache.set(segment, events);
-    if (cache.size > CACHED_SEGMENTS_MAX) cache.delete(cache.keys().next().value!);
+    this.#cache.set(segment, events);
     return events;
   }
 }

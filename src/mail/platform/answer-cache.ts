@@ -1,5 +1,6 @@
 // A size-bounded TTL cache for the results of asynchronous lookups. Failures are not kept.
 
+import { BoundedMap } from '../../base/collections/bounded-map.js';
 import type { Clock } from '../../platform/time/clock.js';
 
 interface CacheEntry<T> {
@@ -10,14 +11,12 @@ interface CacheEntry<T> {
 export class AnswerCache<T> {
   readonly #clock: Clock;
   readonly #ttlMs: number;
-  readonly #capacity: number;
-  /** Entries in insertion order, so the first is evicted first. */
-  readonly #entries = new Map<string, CacheEntry<T>>();
+  readonly #entries: BoundedMap<CacheEntry<T>>;
 
   constructor(clock: Clock, keepMs: number, capacity: number) {
     this.#clock = clock;
     this.#ttlMs = keepMs;
-    this.#capacity = capacity;
+    this.#entries = new BoundedMap(capacity);
   }
 
   to(key: string, load: () => Promise<T>): Promise<T> {
@@ -25,10 +24,7 @@ export class AnswerCache<T> {
     const recent = this.#entries.get(key);
     if (recent !== undefined && now < recent.until) return recent.answer;
     const answer = load();
-    this.#entries.delete(key);
     this.#entries.set(key, { answer, until: now + this.#ttlMs });
-    const [oldest = key] = this.#entries.keys();
-    if (this.#entries.size > this.#capacity) this.#entries.delete(oldest);
     answer.catch(() => this.#entries.delete(key));
     return answer;
   }

@@ -3,6 +3,7 @@
 // greets with the HELO names of several different machines.
 
 import { canonicalIp } from '../../base/addresses/ip-address.js';
+import { BoundedMap } from '../../base/collections/bounded-map.js';
 import type { Logger } from '../../observe/logger.js';
 import type { Clock } from '../../platform/time/clock.js';
 import { OPEN_RELAY, OPEN_RELAY_ADVICE } from '../access/relay-policy.js';
@@ -20,7 +21,7 @@ export class HiddenProxies {
   readonly #clock: Clock;
   readonly #log: Logger;
   /** For each client address, its latest HELO names and when each was used. */
-  readonly #heloNamesByClient = new Map<string, Map<string, number>>();
+  readonly #heloNamesByClient = new BoundedMap<BoundedMap<number>>(CLIENTS_MAX);
 
   constructor(ownNames: readonly string[], clock: Clock, log: Logger) {
     this.#ownNames = new Set(ownNames.map((name) => name.toLowerCase()));
@@ -36,10 +37,10 @@ export class HiddenProxies {
     // A remote address may be an office's NAT gateway, so count distinct domains, not hosts.
     const name = LOCAL_NAME.test(client) ? host : registeredDomain(host);
     if (name === null) return;
-    const names = this.#heloNamesByClient.get(client) ?? new Map<string, number>();
+    const names = this.#heloNamesByClient.get(client) ?? new BoundedMap(SUSPECT_HELO_COUNT);
     const wasSuspect = this.#isSuspect(names);
-    setNewest(names, name, this.#clock.monotonic(), SUSPECT_HELO_COUNT);
-    setNewest(this.#heloNamesByClient, client, names, CLIENTS_MAX);
+    names.set(name, this.#clock.monotonic());
+    this.#heloNamesByClient.set(client, names);
     if (wasSuspect || !this.#isSuspect(names)) return;
     this.#log.warn('Needs attention', {
       what: warningFor(client, names),
@@ -64,12 +65,4 @@ export class HiddenProxies {
 function warningFor(client: string, names: ReadonlyMap<string, number>): string {
   const list = [...names.keys()].join(', ').replace(/[^ -~]/g, '?');
   return `${OPEN_RELAY}: ${client} is in smtp.mynetworks and looks like a load balancer (HELO ${list})`;
-}
-
-/** Evicts the oldest entry if the map grows beyond `max`. */
-function setNewest<T>(map: Map<string, T>, key: string, value: T, max: number): void {
-  map.delete(key);
-  map.set(key, value);
-  const [oldest = key] = map.keys();
-  if (map.size > max) map.delete(oldest);
 }

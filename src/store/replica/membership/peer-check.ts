@@ -6,6 +6,7 @@
 // and acknowledgements are not (isKnown). Each member's last greeting is kept, because the leader
 // plans membership changes from it.
 
+import { BoundedMap } from '../../../base/collections/bounded-map.js';
 import { REPLY_PHRASES } from '../../../base/protocol/error-replies.js';
 import type { AuthenticatedPeer, HandshakeRefusal, Hello } from '../../peer/handshake.js';
 import { refusalOf } from '../../peer/handshake.js';
@@ -53,7 +54,7 @@ export class PeerCheck {
    * Raft addresses of accepted peers that the local log does not list as members. The log may be
    * outdated, so they are connected like members (Raft paper, section 6).
    */
-  readonly unlisted = new Map<string, string>();
+  readonly unlisted = new BoundedMap<string>(UNLISTED_PEERS_MAX);
   /** The unlisted peers that are trusted members of a cluster, and so have data. */
   readonly unlistedWithData = new Set<string>();
   /** The client addresses of the stored roster's members, even if their directories were refused. */
@@ -127,9 +128,6 @@ export class PeerCheck {
       });
     } else if (refusal === null) {
       // Evict the oldest peer: a clusterless node accepts anyone, and the leader may connect last.
-      this.unlisted.delete(id);
-      const [oldest] = this.unlisted.keys();
-      if (this.unlisted.size >= UNLISTED_PEERS_MAX) this.unlisted.delete(oldest!);
       this.unlisted.set(id, address);
       if (member.trusted && standing === 'admitted') this.unlistedWithData.add(id);
     }

@@ -2,6 +2,7 @@
 // whose port is closed, and with them the replies in flight. A stopping node therefore answers
 // REPLICA, which diverts new connections, and keeps its port open until it has sent all replies.
 
+import { BoundedMap } from '../../../base/collections/bounded-map.js';
 import type { Clock } from '../../../platform/time/clock.js';
 import { waitUntil } from '../../platform/wait-until.js';
 import { hostOf } from '../topology/client-port.js';
@@ -17,7 +18,7 @@ const BALANCERS_MAX = 1000;
 export class BalancerChecks {
   readonly #clock: Clock;
   /** Monotonic time of the last check by host, oldest first. */
-  readonly #checkedAt = new Map<string, number>();
+  readonly #checkedAt = new BoundedMap<number>(BALANCERS_MAX);
   #isLeaving = false;
 
   constructor(clock: Clock) {
@@ -31,11 +32,7 @@ export class BalancerChecks {
 
   /** Records a check from the address `remote`. */
   note(remote: string): void {
-    const host = hostOf(remote);
-    this.#checkedAt.delete(host);
-    this.#checkedAt.set(host, this.#clock.monotonic());
-    const [oldest] = this.#checkedAt.keys();
-    if (this.#checkedAt.size > BALANCERS_MAX) this.#checkedAt.delete(oldest!);
+    this.#checkedAt.set(hostOf(remote), this.#clock.monotonic());
   }
 
   /** True if a load balancer has learned that this node is leaving. */
