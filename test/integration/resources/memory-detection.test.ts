@@ -36,6 +36,8 @@ test.each([
   ['v2 container', '0::/', { 'memory.max': 512 * MB }, 512],
   ['v2 without a limit', '0::/', { 'memory.max': 'max' }, PHYSICAL_MB],
   ['v2 parent', '0::/a/b', { 'a/memory.max': 256 * MB, 'a/b/memory.max': 512 * MB }, 256],
+  ['v2 throttling', '0::/a', { 'memory.high': 256 * MB, 'a/memory.max': 512 * MB }, 256],
+  ['v2 without throttling', '0::/', { 'memory.high': 'max', 'memory.max': 512 * MB }, 512],
   ['v1 container', V1, { 'memory/memory.limit_in_bytes': 512 * MB }, 512],
   ['v1 host', V1, { 'memory/docker/abc/memory.limit_in_bytes': 256 * MB }, 256],
   ['v1 unlimited', V1, { 'memory/memory.limit_in_bytes': '9223372036854771712' }, PHYSICAL_MB],
@@ -59,11 +61,6 @@ test('a cgroup v1 reservation, which Node reports as a constraint, is not a limi
   vi.resetModules();
   const { systemProcess } = await import('../../../src/platform/process.js');
   expect(systemProcess.totalMemory).toBeGreaterThan(MB);
-});
-
-test('the throttling threshold of cgroup v2 is a limit', () => {
-  const root = hostWith({ 'proc/self/cgroup': '0::/', 'sys/fs/cgroup/memory.high': MB });
-  expect(cgroupMemoryLimit(root)).toBe(MB);
 });
 
 test('the launcher reads the memory size from sysctl on macOS', () => {
