@@ -4,7 +4,6 @@
 import { reasonOf } from '../../base/errors.js';
 import type { CallPolicy } from '../../client/connection/call-policy.js';
 import type { Store, StoreTls } from '../../client/connection/store.js';
-import { storeRisks } from '../../client/connection/store-risks.js';
 import type { Logger } from '../../observe/logger.js';
 import { randomFraction } from '../../platform/crypto/entropy.js';
 import type { Clock, Timer } from '../../platform/time/clock.js';
@@ -68,6 +67,7 @@ import { logRemoved } from '../telemetry/mail-log.js';
 import { addDestinationMetrics, addErasureMetric, SmtpMetrics } from '../telemetry/metrics.js';
 import { addBacklogMetrics, addKeptMetrics } from '../telemetry/queue-metrics.js';
 import { HistoryService } from './history-service.js';
+import { storeRisks } from './store-risks.js';
 
 /** The configuration, and the contents of the files that it names. */
 export interface MailFiles {

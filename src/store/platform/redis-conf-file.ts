@@ -3,9 +3,9 @@
 import { existsSync, readdirSync } from 'node:fs';
 import { basename, dirname, resolve } from 'node:path';
 import { globMatches } from '../../base/text/glob.js';
-import { splitQuoted } from '../../base/text/quoted-words.js';
 import { asciiText, linesOf } from '../../base/text/text-encoding.js';
 import { readSmallFile } from '../../platform/files/small-file.js';
+import { splitQuoted } from '../base/quoted-words.js';
 
 export interface Directive {
   /** Lower case. */

@@ -6,7 +6,7 @@
 // length. The parser stops at the first error, and never throws on bad input.
 
 import { latin1 } from '../../base/text/latin1.js';
-import { splitQuoted } from '../../base/text/quoted-words.js';
+import { splitQuoted } from '../base/quoted-words.js';
 import { DEFAULT_LIMITS, type RequestLimits } from './limits.js';
 import { encodeCommand } from './request.js';
 import { WaitingInput } from './waiting-input.js';

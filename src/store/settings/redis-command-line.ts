@@ -1,8 +1,8 @@
 // Extracts redis-server syntax from the command line: the program name, a configuration file, and
 // directives that are not settings.
 
-import { splitQuoted } from '../../base/text/quoted-words.js';
 import type { Invocation } from '../../config/sources.js';
+import { splitQuoted } from '../base/quoted-words.js';
 import { bytesOfText, type Directive, textOfBytes } from '../platform/redis-conf-file.js';
 import { ATLASD } from './atlas-settings.js';
 import { ANNOUNCE_DIRECTIVES } from './redis-addresses.js';

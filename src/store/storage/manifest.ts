@@ -7,7 +7,7 @@
 // if they cannot be read, they are damaged, not foreign.
 // Invariants: at most one base; the seqs of incr files ascend.
 
-import { splitQuoted } from '../../base/text/quoted-words.js';
+import { splitQuoted } from '../base/quoted-words.js';
 import { DamageError } from './storage-errors.js';
 
 export const AOF_DIRECTORY = 'appendonlydir';

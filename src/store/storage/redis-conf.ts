@@ -2,9 +2,9 @@
 
 import { dirname, resolve } from 'node:path';
 import { globMatches } from '../../base/text/glob.js';
-import { splitQuoted } from '../../base/text/quoted-words.js';
 import { asciiText, linesOf } from '../../base/text/text-encoding.js';
 import type { Disk } from '../../platform/files/disk.js';
+import { splitQuoted } from '../base/quoted-words.js';
 
 /** The redis.conf directives that locate data files. */
 export interface FileDirectives {

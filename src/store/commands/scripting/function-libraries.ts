@@ -7,7 +7,7 @@ import {
   FUNCTION_INDEX_LEVEL,
   FUNCTIONS_LEVEL,
 } from '../../../base/feature-levels.js';
-import { splitQuoted } from '../../../base/text/quoted-words.js';
+import { splitQuoted } from '../../base/quoted-words.js';
 import { sha1Hex } from '../../base/sha1.js';
 import type { StringHash } from '../../lua/fuel-metering.js';
 import { LibraryEngine } from '../../lua/library-engine.js';
