@@ -15,9 +15,9 @@ import type { Suppression } from '../list-types.js';
 import { originalsOf } from '../message/envelope.js';
 import { refusalsOf } from '../queue/handover-format.js';
 import type { MessageFacts, RecipientFailure } from '../queue/queue.js';
+import { causeOf } from '../reply-causes.js';
 import { SmtpReply } from '../smtp-reply.js';
 import type { MailboxOutcome, SuppressionStore } from './suppression-store.js';
-import { isUnknownUser } from './unknown-user.js';
 
 export interface SuppressionGuardParts {
   readonly list: SuppressionStore;
@@ -189,5 +189,15 @@ function replyFor({ source, addedAt, reason }: Suppression): SmtpReply {
   return new SmtpReply(
     550,
     `${code} Recipient is on the suppression list (${source}, ${day})${why}`,
+  );
+}
+
+/** True if a refusal suppresses its recipient. */
+export function isUnknownUser(reply: string, sender: string, recipient: string): boolean {
+  const text = reply.toLowerCase();
+  // Many servers report an unknown sender only at RCPT, or after the data.
+  if (text.includes(sender.toLowerCase()) && !text.includes(recipient.toLowerCase())) return false;
+  return (
+    reply.startsWith('5') && causeOf({ code: 550, reason: reply, stage: 'rcpt' }) === 'dead mailbox'
   );
 }

@@ -10,7 +10,6 @@ import { type Clock, systemClock } from '../../platform/time/clock.js';
 import { type Dial, systemDial } from './dial.js';
 import { type Dns, systemDns } from './dns.js';
 import { type Hashing, systemHashing } from './hashing.js';
-import { loadMeter } from './load.js';
 
 export interface InterfaceAddress {
   readonly address: string;
@@ -55,3 +54,14 @@ export const systemMailPlatform: MailPlatform = {
   },
   loadMeter,
 };
+
+/** Returns a function that reports the event loop utilization, 0 to 1, since its previous call. */
+function loadMeter(): () => number {
+  let last = performance.eventLoopUtilization();
+  return () => {
+    const now = performance.eventLoopUtilization();
+    const { utilization } = performance.eventLoopUtilization(now, last);
+    last = now;
+    return Math.round(utilization * 100) / 100;
+  };
+}

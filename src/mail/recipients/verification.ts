@@ -11,8 +11,8 @@ import { settledWithin } from '../../platform/time/deadline.js';
 import { SendError } from '../deliver/replies/send-error.js';
 import type { Destination } from '../deliver/routing/routing.js';
 import { mailKeys } from '../keys.js';
+import { causeOf } from '../reply-causes.js';
 import { LogLimiter } from '../telemetry/log-limiter.js';
-import { type Existence, existenceOf } from './probe-reply.js';
 
 /** `unsure` means that the next hop gave no conclusive answer. */
 export interface VerificationResult {
@@ -161,4 +161,17 @@ export class RecipientVerification {
   #cacheKey(address: string): string {
     return mailKeys(this.#options.namespace).recipient(address);
   }
+}
+
+type Existence = 'known' | 'unknown' | 'unsure';
+
+/**
+ * Classifies the reply to a probe. Only a refusal of the mailbox itself means that the recipient
+ * does not exist. A refusal of our sender, HELO name or address, or a full mailbox, does not.
+ */
+export function existenceOf(reply: string): Existence {
+  if (reply.startsWith('2')) return 'known';
+  if (!reply.startsWith('5')) return 'unsure';
+  const cause = causeOf({ code: 550, reason: reply, stage: 'rcpt' });
+  return cause === 'dead mailbox' || cause === 'invalid mailbox' ? 'unknown' : 'unsure';
 }

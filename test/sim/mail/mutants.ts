@@ -424,7 +424,7 @@ const OTHER_FAULTS: readonly MailMutant[] = [
   },
   {
     name: 'every-refusal-suppresses',
-    file: 'mail/lists/unknown-user.ts',
+    file: 'mail/lists/suppression-guard.ts',
     from: "=== 'dead mailbox'",
     to: "!== 'other'",
   },

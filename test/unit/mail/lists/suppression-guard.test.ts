@@ -1,7 +1,7 @@
 // Which replies to RCPT suppress their recipient.
 
 import { expect, it } from 'vitest';
-import { isUnknownUser } from '../../../../src/mail/lists/unknown-user.js';
+import { isUnknownUser } from '../../../../src/mail/lists/suppression-guard.js';
 
 it.each([
   ['550-5.1.1 The email account that you tried to reach does not exist.', true],

@@ -1,7 +1,7 @@
 // Which replies to a verification probe mean that a recipient does not exist.
 
 import { expect, it } from 'vitest';
-import { existenceOf } from '../../../../src/mail/recipients/probe-reply.js';
+import { existenceOf } from '../../../../src/mail/recipients/verification.js';
 
 it.each([
   '550 5.1.1 <a@x.test>: Recipient address rejected: User unknown in relay recipient table',
