@@ -6,6 +6,8 @@ import type { Clock } from '../platform/time/clock.js';
 import {
   type Argument,
   CLOSED,
+  type DataReply,
+  decodeReply,
   type RawReply,
   ReplyError,
   RespPipeline,
@@ -13,9 +15,6 @@ import {
 import type { Login } from '../store/server/client.js';
 import type { RespServer } from '../store/server/connection/resp-server.js';
 import { OtherShards } from './other-shards.js';
-
-/** Bulk strings are UTF-8 text. */
-export type DataReply = string | number | null | readonly DataReply[];
 
 export class DataClient {
   readonly #connection: InProcessConnection;
@@ -161,9 +160,4 @@ class InProcessConnection implements Connection {
       this.#onData(bytes);
     }
   }
-}
-
-function decodeReply(reply: RawReply): DataReply {
-  if (Buffer.isBuffer(reply)) return reply.toString();
-  return Array.isArray(reply) ? reply.map(decodeReply) : (reply as DataReply);
 }

@@ -1,9 +1,9 @@
 // An in-process client that runs commands as the node and reconnects on demand. Job queues use it.
 
 import type { RedisClient } from '../client/jobs/store.js';
-import type { Argument } from '../store/resp/pipeline.js';
+import type { Argument, DataReply } from '../store/resp/pipeline.js';
 import type { RespServer } from '../store/server/connection/resp-server.js';
-import { DataClient, type DataReply } from './data-client.js';
+import { DataClient } from './data-client.js';
 
 export class InternalClient implements RedisClient {
   readonly #server: RespServer;

@@ -5,7 +5,7 @@ import RedisParser from 'redis-parser';
 import type { JobStore } from '../client/jobs/store.js';
 import { pause } from '../platform/time/deadline.js';
 import type { User } from '../store/machine/acl/users.js';
-import { latin1Of, ReplyError } from '../store/resp/pipeline.js';
+import { type DataReply, latin1Of, ReplyError } from '../store/resp/pipeline.js';
 import {
   DoubleReply,
   EncodedList,
@@ -14,7 +14,6 @@ import {
   type Reply,
 } from '../store/resp/reply.js';
 import type { Server } from '../store/server/server.js';
-import type { DataReply } from './data-client.js';
 
 /** How long to run before yielding to the event loop. */
 const SLICE_MS = 5;

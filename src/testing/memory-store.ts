@@ -9,11 +9,10 @@ import type { Clock } from '../platform/time/clock.js';
 import { LuaInterpreter } from '../store/lua/lua-vm.js';
 import { Machine } from '../store/machine/machine.js';
 import { encodeReply } from '../store/resp/encoder.js';
+import { decodeReply, latin1Of, type RawReply } from '../store/resp/pipeline.js';
 import type { Reply } from '../store/resp/reply.js';
 import { encodeCommand } from '../store/resp/request.js';
 import { allCommands } from '../store/server/commands/registry.js';
-
-type RawReply = Buffer | string | number | null | readonly RawReply[];
 
 const ORIGIN = { node: 'memory', incarnation: 1 };
 
@@ -85,7 +84,7 @@ class MemoryClient implements RedisClient {
   }
 
   async call(command: string, ...args: readonly StoreValue[]): Promise<unknown> {
-    return decodeBuffers(await this.#execute([command, ...args].map(latin1Of)));
+    return decodeReply(await this.#execute([command, ...args].map(latin1Of)));
   }
 
   async getBuffer(key: string): Promise<Buffer | null> {
@@ -158,14 +157,4 @@ class MemoryClient implements RedisClient {
     if (failure !== null) throw failure;
     return answer;
   }
-}
-
-function latin1Of(value: StoreValue): string {
-  if (typeof value === 'number') return String(value);
-  return (typeof value === 'string' ? Buffer.from(value) : value).latin1Slice();
-}
-
-function decodeBuffers(answer: RawReply): unknown {
-  if (Buffer.isBuffer(answer)) return answer.toString();
-  return Array.isArray(answer) ? answer.map(decodeBuffers) : answer;
 }

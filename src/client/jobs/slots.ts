@@ -1,6 +1,7 @@
 // Stores a queue's schedules and the time of each schedule's last run. Processes claim a run by
 // compare-and-set on that time, so each run enqueues exactly one job.
 
+import { parseJson } from '../../base/text/json.js';
 import { entriesOfHash } from './hash-scan.js';
 import type { PreparedJob } from './job.js';
 import type { QueueKeys } from './keys.js';
@@ -94,12 +95,8 @@ export function parseSchedules(settings: unknown): ListedSlot[] {
 }
 
 export function parsePlan(text: string): SchedulePlan | null {
-  try {
-    const plan: unknown = JSON.parse(text);
-    return typeof plan === 'object' ? (plan as SchedulePlan | null) : null;
-  } catch {
-    return null;
-  }
+  const plan = parseJson(text);
+  return typeof plan === 'object' ? (plan as SchedulePlan | null) : null;
 }
 
 export class JobSlots {

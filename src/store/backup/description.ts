@@ -1,6 +1,7 @@
 // Reads and writes backup.json, the metadata file of a backup.
 
 import { OperationalError } from '../../base/errors.js';
+import { parseJson } from '../../base/text/json.js';
 import { isoTime } from '../../platform/time/iso-time.js';
 import type { CopyMetadata } from './copy.js';
 
@@ -66,10 +67,6 @@ function fitsFormat({ format, recipients, encryptedBytes }: Record<string, unkno
 }
 
 function parseJsonObject(bytes: Buffer): Record<string, unknown> | null {
-  try {
-    const value: unknown = JSON.parse(bytes.toString());
-    return typeof value === 'object' ? (value as Record<string, unknown> | null) : null;
-  } catch {
-    return null;
-  }
+  const value = parseJson(bytes.toString());
+  return typeof value === 'object' ? (value as Record<string, unknown> | null) : null;
 }

@@ -1,6 +1,7 @@
 // Polls for a condition. Use it only for rare administrative tasks; hot paths use events.
 
 import type { Clock } from '../../platform/time/clock.js';
+import { pause } from '../../platform/time/deadline.js';
 
 const POLL_MS = 5;
 
@@ -11,8 +12,6 @@ export async function waitUntil(
   done: () => boolean,
 ): Promise<boolean> {
   const until = clock.monotonic() + limitMs;
-  while (!done() && clock.monotonic() < until) {
-    await new Promise<void>((resolve) => clock.after(POLL_MS, resolve));
-  }
+  while (!done() && clock.monotonic() < until) await pause(clock, POLL_MS);
   return done();
 }

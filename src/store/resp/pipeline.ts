@@ -6,6 +6,8 @@ import { encodeCommand } from './request.js';
 
 export type Argument = string | Buffer | number;
 export type RawReply = Buffer | string | number | null | readonly RawReply[];
+/** Bulk strings are UTF-8 text. */
+export type DataReply = string | number | null | readonly DataReply[];
 
 interface PendingCommand {
   readonly resolve: (reply: RawReply) => void;
@@ -84,4 +86,9 @@ export function latin1Of(value: Argument): string {
   const isAscii = typeof value === 'string' && Buffer.byteLength(value) === value.length;
   if (isAscii) return value;
   return (typeof value === 'string' ? Buffer.from(value) : value).latin1Slice();
+}
+
+export function decodeReply(reply: RawReply): DataReply {
+  if (Buffer.isBuffer(reply)) return reply.toString();
+  return Array.isArray(reply) ? reply.map(decodeReply) : (reply as DataReply);
 }

@@ -5,6 +5,7 @@
 // that a damaged version number is not mistaken for a newer one. Decoding never throws: a line is
 // valid, torn or damaged.
 
+import { parseJson } from '../../base/text/json.js';
 import { isCount } from '../../base/text/numbers.js';
 import { crc32 } from '../../platform/crypto/checksum.js';
 import type { ClockLag } from '../base/clock-lag.js';
@@ -120,12 +121,7 @@ export function decodeSealed(line: string): SealedLine {
 
 /** The checksum is correct, so unexpected content means that another program wrote the line. */
 function fromJson(json: string): SealedState | null {
-  let fields: Record<string, unknown>;
-  try {
-    fields = { ...(JSON.parse(json) as object) };
-  } catch {
-    return null;
-  }
+  const fields: Record<string, unknown> = { ...(parseJson(json) as object) };
   const { counter, term, vote, clusterId, nodeId, uuid } = fields;
   const { incarnation, membership, admitted, rejoining } = fields;
   if (!isCount(counter) || !isCount(term) || !isCount(incarnation)) return null;

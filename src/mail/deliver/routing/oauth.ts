@@ -4,6 +4,7 @@
 import { rootCertificates } from 'node:tls';
 import { z } from 'zod';
 import { reasonOf } from '../../../base/errors.js';
+import { parseJson } from '../../../base/text/json.js';
 import { type HttpReply, httpRequest } from '../../../platform/http/http-client.js';
 import type { Clock } from '../../../platform/time/clock.js';
 import { redact } from './redaction.js';
@@ -177,13 +178,5 @@ async function postForm(url: URL, body: string, ca: string | undefined): Promise
     });
   } catch (error) {
     throw new Error(`${url.host}: ${reasonOf(error)}`);
-  }
-}
-
-function parseJson(text: string): unknown {
-  try {
-    return JSON.parse(text);
-  } catch {
-    return null;
   }
 }

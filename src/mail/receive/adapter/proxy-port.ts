@@ -3,6 +3,7 @@
 import type { Socket } from 'node:net';
 import { createServer, type Server, type TLSSocket } from 'node:tls';
 import { reasonOf } from '../../../base/errors.js';
+import { parseJson } from '../../../base/text/json.js';
 import { StoreUnavailableError } from '../../../client/connection/store.js';
 import type { Logger } from '../../../observe/logger.js';
 import { limitClients } from '../../../platform/network/descriptors.js';
@@ -124,12 +125,7 @@ export class ProxyPort {
 }
 
 function parseHandshake(text: string): ProxiedClient | null {
-  let value: Partial<ProxiedClient>;
-  try {
-    value = JSON.parse(text) as Partial<ProxiedClient>;
-  } catch {
-    return null;
-  }
+  const value = parseJson(text) as Partial<ProxiedClient> | null | undefined;
   const { session, address, purpose, user, account } = value ?? {};
   const words = [session, address, purpose, user, account].every(
     (word) => typeof word === 'string',
