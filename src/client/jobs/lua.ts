@@ -2,7 +2,7 @@
 // reads `state` first, and updates the indexes before the job record. A WRONGTYPE error halfway
 // through a script therefore loses no job.
 
-import { createHash } from 'node:crypto';
+import { hash } from 'node:crypto';
 import { DETAILS_PREFIX } from './failure-reason.js';
 import { KEY_NAMES } from './keys.js';
 
@@ -38,7 +38,7 @@ type Substitutions = Readonly<Record<string, string | number>>;
 /** Replaces each upper-case word in `text` that is a key of `values`. */
 export function script(name: string, text: string, values: Substitutions = {}): Script {
   const lua = text.trimEnd().replace(/\b[A-Z_]+\b/g, (word) => String(values[word] ?? word));
-  return { name, lua, sha: createHash('sha1').update(lua).digest('hex') };
+  return { name, lua, sha: hash('sha1', lua, 'hex') };
 }
 
 /** KEYS index of the key that caches the reply for retries. Per-job keys follow it. */

@@ -1,7 +1,7 @@
 // Publishes which logins a node has in its files, so that helios-cli can refuse a change that would
 // apply to nobody. A heartbeat carries short digests of the names and of their domains.
 
-import { createHash } from 'node:crypto';
+import { hash } from 'node:crypto';
 import type { ClusterNode } from '../../client/coordination/view.js';
 import { domainOf } from '../address/domains.js';
 import { foldCase } from './auth.js';
@@ -31,5 +31,5 @@ export function hasFileLogin({ facts }: ClusterNode, target: string): boolean | 
 }
 
 function digestOf(target: string): string {
-  return createHash('sha256').update(target).digest('base64url').slice(0, DIGEST_LENGTH);
+  return hash('sha256', target, 'base64url').slice(0, DIGEST_LENGTH);
 }

@@ -2,7 +2,7 @@
 // other events in batches, and keeps the history indexed and within its bounds. No failure here
 // reaches the mail.
 
-import { createHash } from 'node:crypto';
+import { hash } from 'node:crypto';
 import { reasonOf } from '../../base/errors.js';
 import { isOutOfMemory, isStoreFull } from '../../base/protocol/error-replies.js';
 import { StoreUnavailableError } from '../../client/connection/store.js';
@@ -115,7 +115,7 @@ export class HistoryRecorder {
     const { events } = historyKeys(namespace);
     const { queueId, to, feedbackType, reportId = to } = event;
     const subject = feedbackType === undefined ? [queueId, to] : [feedbackType, queueId, reportId];
-    const digest = createHash('sha1').update(subject.join(' ')).digest('hex');
+    const digest = hash('sha1', subject.join(' '), 'hex');
     const args = [events, `${events}:late:${digest}`, 0, ...this.encode([event])];
     await this.withRoom(() => store.command('eval', append.lua, 2, ...args));
   }

@@ -1,7 +1,7 @@
 // A webhook's position in the history, shared by all nodes. Of the events that are trimmed before
 // they are sent, only the failures are kept for it (unsent-failures.ts).
 
-import { createHash } from 'node:crypto';
+import { hash } from 'node:crypto';
 import { script } from '../../client/jobs/lua.js';
 import { entropyOf, storeTime } from '../../client/jobs/store.js';
 import * as lua from './lua/texts.js';
@@ -196,5 +196,5 @@ function passTrimmed(
 }
 
 function sha1(text: string): string {
-  return createHash('sha1').update(text).digest('hex');
+  return hash('sha1', text, 'hex');
 }

@@ -5,7 +5,7 @@
 //   <ns>grey:{domain}:<hash>          the same for a pool of servers with one confirmed domain
 //   <ns>grey:{domain}:<hash>:passed   the pool has retried; only this sender and recipient pass
 
-import { createHash } from 'node:crypto';
+import { hash } from 'node:crypto';
 import { canonicalIp, clientNetwork } from '../../base/addresses/ip-address.js';
 import type { StoreCalls } from '../../client/connection/call-policy.js';
 import { script } from '../../client/jobs/lua.js';
@@ -79,5 +79,5 @@ export class Greylist {
 }
 
 function hashAddressPair(sender: string, recipient: string): string {
-  return createHash('sha256').update(`${sender}\n${recipient}`.toLowerCase()).digest('base64url');
+  return hash('sha256', `${sender}\n${recipient}`.toLowerCase(), 'base64url');
 }

@@ -2,7 +2,7 @@
 // addresses from which it delivers directly. A profile is too large for the heartbeat, which
 // carries only its digest.
 
-import { createHash } from 'node:crypto';
+import { hash } from 'node:crypto';
 import { isIP } from 'node:net';
 import { canonicalIp } from '../../base/addresses/ip-address.js';
 import type { JobStore } from '../../client/jobs/store.js';
@@ -261,7 +261,7 @@ export function addressesOfSenders(
 }
 
 function digestOf(text: string): string {
-  return createHash('sha256').update(text).digest('hex').slice(0, 32);
+  return hash('sha256', text, 'hex').slice(0, 32);
 }
 
 /** Null if the profile is missing or damaged. */

@@ -1,7 +1,7 @@
 // The suppression list in the store: a sorted set in lexical order, so that an address, a domain
 // and a page are each one range.
 
-import { createHash } from 'node:crypto';
+import { hash } from 'node:crypto';
 import { script } from '../../client/jobs/lua.js';
 import type { JobStore } from '../../client/jobs/store.js';
 import { parseDomainEntry } from '../address/domains.js';
@@ -270,7 +270,7 @@ function encodeOutcome({ address, suppression, overruled = [], ...rest }: Mailbo
   }
   // Replies are alike if they differ only in addresses, IDs and numbers.
   const words = suppression.reason.split(' ').filter((word) => !/[\d@]/.test(word));
-  const gist = createHash('sha1').update(words.join()).digest('base64url').slice(0, 8);
+  const gist = hash('sha1', words.join(), 'base64url').slice(0, 8);
   return { ...outcome, gist, member: encodeSuppression(suppression), addedAt: suppression.addedAt };
 }
 

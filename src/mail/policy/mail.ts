@@ -1,6 +1,6 @@
 // Extracts the message attributes from a policy request, and decides what to charge at its stage.
 
-import { createHash } from 'node:crypto';
+import { hash } from 'node:crypto';
 import { isIP } from 'node:net';
 import { canonicalIp } from '../../base/addresses/ip-address.js';
 import { domainOf } from '../address/domains.js';
@@ -86,5 +86,5 @@ function chargesAtStage(stage: string, recipients: number, bytes: number): Mail[
 }
 
 function shortHash(text: string): string {
-  return createHash('sha256').update(text).digest('base64url').slice(0, 16);
+  return hash('sha256', text, 'base64url').slice(0, 16);
 }

@@ -1,6 +1,6 @@
 // Load balancing algorithms. All of them respect node weights.
 
-import { createHash } from 'node:crypto';
+import { hash } from 'node:crypto';
 
 export type Balance = 'least-connections' | 'round-robin' | 'client-address' | 'resources';
 
@@ -48,7 +48,7 @@ function weightedRoundRobin<T extends Backend>(
  * node's clients.
  */
 function rendezvousScore({ id, weight }: Backend, client: string): number {
-  const digest = createHash('sha1').update(`${id} ${client}`).digest();
+  const digest = hash('sha1', `${id} ${client}`, 'buffer');
   const fraction = (digest.readUIntBE(0, 6) + 1) / (2 ** 48 + 1);
   return -weight / Math.log(fraction);
 }

@@ -1,6 +1,6 @@
 // Removes some recipients from a queued or failed message, and leaves it to the others.
 
-import { createHash } from 'node:crypto';
+import { hash } from 'node:crypto';
 import { JOURNAL } from '../../client/jobs/journal.js';
 import { queueScript } from '../../client/jobs/lua.js';
 import type { JobInfo, JobState, QueueView } from '../../client/jobs/queue-view.js';
@@ -82,7 +82,7 @@ export class RecipientRemoval {
     events: readonly string[],
     states: readonly JobState[] = [],
   ) {
-    const digest = createHash('sha1').update(payloadText).digest('hex');
+    const digest = hash('sha1', payloadText, 'hex');
     const args = [states.join(' '), digest, JSON.stringify(payload)];
     const keys = [this.#layout.messages.job(id)];
     return (await this.#steps.run(replacePayload, args, keys, [{ id, [JOURNAL]: events }])) === '1';

@@ -1,7 +1,7 @@
 // Remembers the last few mailboxes or messages that a destination has refused. Many different ones
 // in a row show that it refuses us, whatever its replies say.
 
-import { createHash } from 'node:crypto';
+import { hash } from 'node:crypto';
 
 /** The digest of a mailbox or message, and the time of its refusal. The latest comes first. */
 export type RefusalRun = readonly (readonly [digest: string, at: number])[];
@@ -13,7 +13,7 @@ const DIGEST_LENGTH = 5;
 
 export function runOf(names: readonly string[], at: number): RefusalRun {
   const digestOf = (name: string): string =>
-    createHash('sha256').update(name.toLowerCase()).digest('base64url').slice(0, DIGEST_LENGTH);
+    hash('sha256', name.toLowerCase(), 'base64url').slice(0, DIGEST_LENGTH);
   return names.map((name) => [digestOf(name), at]);
 }
 

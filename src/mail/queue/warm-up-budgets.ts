@@ -1,7 +1,7 @@
 // The daily budgets of addresses that warm up: their steps, and the operator's view of them.
 // deliver/scheduling/lua/warm-up.lua spends and adjusts them.
 
-import { createHash } from 'node:crypto';
+import { hash } from 'node:crypto';
 import type { JobStore } from '../../client/jobs/store.js';
 import { QueueLayout } from '../queue-layout.js';
 import type { WarmUpBudget } from './mail-entry.js';
@@ -68,7 +68,7 @@ export function budgetField(address: string, provider: string): string {
 
 /** The names of the lists in which mail waits for this budget begin with this text. */
 export function budgetParking({ address, provider }: WarmUpBudget): string {
-  return createHash('sha1').update(budgetField(address, provider)).digest('hex').slice(0, 12);
+  return hash('sha1', budgetField(address, provider), 'hex').slice(0, 12);
 }
 
 /** The recipients that a budget allows within `ms`, if every day is a good one. */

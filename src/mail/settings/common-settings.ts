@@ -2,7 +2,7 @@
 // heartbeat carries their digests, and `doctor` compares those. Passwords are left out: nodes may
 // have their own, and every reader of the store could test guesses against a digest.
 
-import { createHash } from 'node:crypto';
+import { hash } from 'node:crypto';
 import { isAddedLimit } from '../limits/node-limits.js';
 import { type MailConfig, mailSettings } from './settings.js';
 
@@ -76,7 +76,7 @@ export function commonSettingDigests(config: MailConfig): Record<string, string>
   for (const name of COMMON_SETTINGS) {
     const text = textOf(values[name]);
     if (text === '') continue;
-    const digest = createHash('sha256').update(text).digest('base64url');
+    const digest = hash('sha256', text, 'base64url');
     digests[mailSettings[name].path] = digest.slice(0, DIGEST_LENGTH);
   }
   return digests;

@@ -6,7 +6,7 @@
 // Every proof covers the nonce, the node's address and its TLS key. A host that relays the
 // challenge to a real node has a different address or key, so the exchange fails.
 
-import { createHash, type X509Certificate } from 'node:crypto';
+import { hash, type X509Certificate } from 'node:crypto';
 import { constantTimeEqual, hmac } from './checksum.js';
 
 /** Any host on the network can obtain a proof and test guesses against it offline. */
@@ -49,7 +49,7 @@ export interface DiscoveryChallenge extends ChannelBinding {
 
 export function tlsKeyOf({ publicKey }: X509Certificate): string {
   const key = publicKey.export({ type: 'spki', format: 'der' });
-  return createHash('sha256').update(key).digest('hex');
+  return hash('sha256', key, 'hex');
 }
 
 function proofOf(secret: string, challenge: DiscoveryChallenge, ...content: string[]): string {

@@ -1,6 +1,6 @@
 // Detects changes to certificate and secret files, and checks certificates before they are loaded.
 
-import { createHash, createPrivateKey, X509Certificate } from 'node:crypto';
+import { createPrivateKey, hash, X509Certificate } from 'node:crypto';
 import { readFileSync, statSync } from 'node:fs';
 import { stat } from 'node:fs/promises';
 import { OperationalError, reasonOf } from '../../base/errors.js';
@@ -27,7 +27,7 @@ export async function fileStamp(path: string): Promise<string> {
 export function fileDigest(path: string): string {
   try {
     if (!statSync(path).isFile()) return 'unreadable';
-    return createHash('sha256').update(readFileSync(path)).digest('hex');
+    return hash('sha256', readFileSync(path), 'hex');
   } catch {
     return 'unreadable';
   }

@@ -551,8 +551,8 @@ const REPORT_FAULTS: readonly MailMutant[] = [
   {
     name: 'concurrent-reports-are-recorded',
     file: 'mail/history/recorder.ts',
-    from: "createHash('sha1')",
-    to: "createHash('sha1').update(entropyOf(store).uuid())",
+    from: "hash('sha1', ",
+    to: "hash('sha1', entropyOf(store).uuid() + ",
     scenario: 'a repeated report',
   },
   {

@@ -1,7 +1,7 @@
 // DANE (RFC 7672): TLSA records pin a mail server's certificate. They apply only if DNSSEC also
 // validates the domain's MX records and the server's address.
 
-import { createHash, type X509Certificate } from 'node:crypto';
+import { hash, type X509Certificate } from 'node:crypto';
 import type { RecordType, TlsaData } from 'dns-packet';
 import { reasonOf } from '../../../base/errors.js';
 import { UNANSWERED } from '../replies/refusal.js';
@@ -126,7 +126,7 @@ function matchesRecord(
 ): boolean {
   const bytes = selector === 0 ? it.raw : it.publicKey.export({ type: 'spki', format: 'der' });
   const digest = DIGESTS[matchingType] ?? '';
-  return data.equals(digest === '' ? bytes : createHash(digest).update(bytes).digest());
+  return data.equals(digest === '' ? bytes : hash(digest, bytes, 'buffer'));
 }
 
 function isValidAt({ validFrom, validTo }: X509Certificate, now: number): boolean {

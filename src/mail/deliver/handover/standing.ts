@@ -5,7 +5,7 @@
 //   suspect -> sick      the third rescue, or one that is conclusive
 //   any     -> healthy   this node delivers there
 
-import { createHash } from 'node:crypto';
+import { hash } from 'node:crypto';
 
 export type StandingState = 'healthy' | 'refused' | 'suspect' | 'sick';
 
@@ -28,7 +28,7 @@ export class NodeStanding {
   #trial: { readonly at: number; readonly backoffMs: number } | null = null;
 
   constructor(name: string) {
-    this.digest = createHash('sha1').update(name).digest('base64url').slice(0, 8);
+    this.digest = hash('sha1', name, 'base64url').slice(0, 8);
   }
 
   get state(): StandingState {

@@ -1,7 +1,7 @@
 // Resolves the concurrency and rate limits of a delivery. Limits apply per smarthost, or per
 // provider across all domains whose MX records point to it.
 
-import { createHash } from 'node:crypto';
+import { hash } from 'node:crypto';
 import { isIP } from 'node:net';
 import { integer, type Kind, kind } from '../../../config/kinds.js';
 import { InvalidValue } from '../../../config/problem.js';
@@ -156,7 +156,7 @@ function withRule(limits: DestinationLimits, rule: DestinationRule | undefined):
 export function sanitizeName(name: string): string {
   const word = name.toLowerCase().replace(/[^!-~]/g, '?');
   if (word.length <= NAME_LENGTH_MAX) return word;
-  const digest = createHash('sha256').update(word).digest('hex').slice(0, 12);
+  const digest = hash('sha256', word, 'hex').slice(0, 12);
   return `${word.slice(0, NAME_LENGTH_MAX - digest.length - 1)}~${digest}`;
 }
 

@@ -3,10 +3,10 @@
 // its own implementation.
 
 import {
-  createHash,
   createPrivateKey,
   createPublicKey,
   generateKeyPairSync,
+  hash,
   type KeyObject,
   sign,
   verify,
@@ -110,7 +110,7 @@ function tryOrDefault<T>(otherwise: T, read: () => T): T {
 
 /** SHA-256 of the public key, 64 hexadecimal digits. */
 export function fingerprintOf(key: KeyObject): string {
-  return createHash('sha256').update(derOf(key)).digest('hex');
+  return hash('sha256', derOf(key), 'hex');
 }
 
 function derOf(key: KeyObject): Buffer {
