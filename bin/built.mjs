@@ -89,7 +89,10 @@ function requireBuild() {
   process.exit(1);
 }
 
-/** Like `require`, but uses the code cache. */
+/**
+ * Like `require`, but uses the code cache. Node's own compile cache omits the functions that a
+ * warm-up has compiled, so a start takes about a fifth more CPU time with it.
+ */
 function load(name) {
   const known = loaded.get(name);
   if (known !== undefined) return known.exports;

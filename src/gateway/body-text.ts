@@ -12,7 +12,7 @@ export async function bodyText(request: HttpRequest, max: number): Promise<strin
   }
   const bytes = await request.body(max);
   const charset = CHARSET_PARAMETER.exec(request.header('content-type') ?? '')?.[1] ?? 'utf-8';
-  // Loaded lazily, for the size of its tables. Node's own decoder misreads Windows-1252.
+  // Loaded lazily, for the size of its tables. Node's own decoder misreads EUC-KR and Big5.
   const { getBOMEncoding, TextDecoder } = await import('@exodus/bytes/encoding.js');
   const encoding = getBOMEncoding(bytes) ?? charset;
   let text: string | undefined;
