@@ -1,6 +1,6 @@
 // Maintains compared.txt, the commands that these tests send to a real server, according to its
-// commandstats. docs/reference/commands.md marks them. To add new ones (set HELIOS_REDIS_SERVER for
-// commands that need a newer server):
+// commandstats. docs/reference/commands.md marks the others. To add new ones (set
+// HELIOS_REDIS_SERVER for commands that need a newer server):
 //   UPDATE_COMPARED=1 npx vitest run --no-file-parallelism test/compat
 
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';

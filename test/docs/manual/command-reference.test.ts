@@ -28,7 +28,7 @@ const GROUP_TITLES: Readonly<Record<CommandGroup, string>> = {
 
 /** Commands that only Helios's own programs send. */
 const INTERNAL =
-  /^(?:backup\||import\||groups\|(?:fate|hello|join|log|news|piece|prove|secret|tell)$)/;
+  /^(?:backup\||import\||groups\|(?:balancer|encrypt|fate|forward|hello|inspect|join|log|news|piece|prove|secret|starttls|tell)$)/;
 
 /**
  * Missing commands of Redis 8.8. They are not in `absentCommands`, because that list decides which
@@ -85,33 +85,52 @@ function scopeOf(command: Command): CommandScope {
   return command.changesCommon ? 'cluster' : 'shard';
 }
 
-/** The cells after the name. Commands with the same cells share a row. */
-function cellsOf(command: Command, withScope: boolean): string {
-  const { name, summary, differs } = command;
-  const mark = compared.has(name) ? 'yes' : '';
-  const text = differs === '' ? summary : `${summary} **Differs:** ${differs}`;
-  const scope = withScope ? `${scopeOf(command)} | ` : '';
-  return `${scope}${mark} | ${text.replaceAll('|', '\\|')}`;
+/** True if a user of Redis 7.2 knows the command, and the tests confirm that it behaves the same. */
+function isStandard({ name, since, summary, differs }: Command): boolean {
+  const isKnown = Number.parseFloat(since) <= 7.2;
+  return isKnown && compared.has(name) && differs === '' && !summary.startsWith('Always fails');
 }
 
-function commandTable(isIncluded: (command: Command) => boolean): string {
-  const commands = allCommands.rows
+function commandsWhere(isIncluded: (command: Command) => boolean): Command[] {
+  return allCommands.rows
     .filter((command) => isIncluded(command) && allCommands.childrenOf(command).length === 0)
     .filter(({ name }) => !name.endsWith('|help'))
     .sort((a, b) => (a.name < b.name ? -1 : 1));
+}
+
+/** The cells after the name. Commands with the same cells share a row. */
+function cellsOf(command: Command, withScope: boolean): string {
+  const { summary, differs } = command;
+  const own = differs === '' ? summary : `${summary} **Differs:** ${differs}`;
+  const text = isStandard(command) ? 'As in Redis.' : own.replaceAll('|', '\\|');
+  return withScope ? `${scopeOf(command)} | ${text}` : text;
+}
+
+function commandTable(commands: readonly Command[]): string {
   const withScope = commands.some((command) => scopeOf(command) !== 'shard');
-  const rows = [...new Set(commands.map((command) => cellsOf(command, withScope)))].map((cells) => {
-    const alike = commands.filter((command) => cellsOf(command, withScope) === cells);
-    return `| ${alike.map(({ name }) => displayName(name)).join(', ')} | ${cells} |`;
+  const standardFirst = commands.toSorted((a, b) => Number(isStandard(b)) - Number(isStandard(a)));
+  const groups = Map.groupBy(standardFirst, (command) => cellsOf(command, withScope));
+  const rows = [...groups].map(([cells, alike]) => {
+    const names = alike.map(({ name }) => displayName(name) + (compared.has(name) ? '' : '†'));
+    return `| ${names.join(', ')} | ${cells} |`;
   });
-  const titles = ['command', ...(withScope ? ['scope'] : []), 'compared', 'description'];
+  const titles = ['command', ...(withScope ? ['scope'] : []), 'description'];
   return [`| ${titles.join(' | ')} |`, `|${'---|'.repeat(titles.length)}`, ...rows].join('\n');
+}
+
+function internalTable(): string {
+  const names = commandsWhere(({ name }) => INTERNAL.test(name)).map(({ name }) => name.split('|'));
+  const rows = [...Map.groupBy(names, ([command]) => command!)].map(
+    ([command, all]) =>
+      `| ${displayName(command)} | ${all.map(([, name]) => displayName(name!)).join(', ')} |`,
+  );
+  return ['| command | subcommands |', '|---|---|', ...rows].join('\n');
 }
 
 function renderPage(): string {
   const sections = Object.entries(GROUP_TITLES).map(([id, title]) => {
-    const table = commandTable(({ group, name }) => group === id && !INTERNAL.test(name));
-    return `## ${title}\n\n${table}`;
+    const commands = commandsWhere(({ group, name }) => group === id && !INTERNAL.test(name));
+    return `## ${title}\n\n${commandTable(commands)}`;
   });
   const absent = [...new Set(absentCommands.values())].map((reason) => {
     const names = [...absentCommands.keys()].filter((name) => absentCommands.get(name) === reason);
@@ -125,11 +144,10 @@ function renderPage(): string {
 Commands behave as in Redis unless they are marked **Differs**. See also the
 [general differences](../use/compatibility.md), the [ACL rules](../deploy/security.md#users) for databases (\`db=\`),
 and [what is not available](#not-available).
-For a command's syntax, type \`help SET\` in \`redis-cli\`.
+For a command's summary and syntax, type \`help SET\` in \`redis-cli\`.
 A command with subcommands lists them with \`HELP\`.
 
-"Compared" means that [tests](../internals/testing.md) check the command against a real
-Redis or Valkey server.
+[Tests](../internals/testing.md) compare each command with a real Redis or Valkey server, unless it is marked †.
 
 The scope says whose state a command reads or changes: that of the calling \`connection\`,
 of the \`node\` that receives it, of that node's \`shard\`, or of the whole \`cluster\`.
@@ -169,7 +187,7 @@ ${newer.join('\n')}
 
 Shards and \`helios-cli\` use these commands. Applications should not call them.
 
-${commandTable(({ name }) => INTERNAL.test(name))}
+${internalTable()}
 `;
 }
 

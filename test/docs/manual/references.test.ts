@@ -42,61 +42,64 @@ function hasSubcommands(text: string): boolean {
   return /^Usage: .*\[command\]$/m.test(text);
 }
 
-/** The list of options in a help text, regardless of where its lines wrap. */
-function optionListOf(text: string): string | undefined {
-  return /^Options:\n(?: .*\n)+/m.exec(text)?.[0].replace(/\s+/g, ' ');
+/** The lines below `Options:` in a help text. */
+function optionsOf(text: string): string {
+  return /^Options:\n((?: .*\n)*)/m.exec(text)?.[1] ?? '';
 }
 
-/** Replaces a long list of options by a link, if an earlier subcommand has the same list. */
-function bodyOf({ text }: CommandHelp, helps: readonly CommandHelp[]): string {
-  const options = optionListOf(text) ?? '';
-  const first = helps.find((other) => optionListOf(other.text) === options);
-  const isLong = options.split(' --').length > 4;
-  if (first === undefined || first.text === text || !isLong) return `\`\`\`text\n${text}\`\`\`\n`;
-  const link = `[\`${first.path.join(' ')}\`](#${first.path.join('-')})`;
-  return `\`\`\`text\n${text.split('\nOptions:')[0]}\`\`\`\n\nThe options are those of ${link}.\n`;
+function oneLine(text: string): string {
+  return text.trim().replace(/\s+/g, ' ');
 }
 
-function sectionsOf(helps: readonly CommandHelp[]): string {
-  const optionsIn = (text: string) =>
-    (text.match(COMMON_OPTIONS) ?? []).map((option) => option.trim().replace(/\s+/g, ' '));
-  const commonOptions = (command = '') => {
-    const leaves = helps.filter(({ path, text }) => path[0] === command && !hasSubcommands(text));
-    const lists = leaves.map(({ text }) => optionsIn(text));
-    if (lists.length < 2) return [];
-    return lists[0]!.filter((option) => lists.every((list) => list.includes(option)));
-  };
-  const briefs = helps.map(({ path, text }) => {
-    const common = commonOptions(path[0]);
-    const brief = text
-      .replace(COMMON_OPTIONS, (option) => (common.includes(optionsIn(option)[0]!) ? '' : option))
-      .replace(/\n(?:Options|Commands):\n(?! )/g, '');
-    return { path, text: brief };
-  });
-  // The list of the parent command already shows the arguments and the description of the others.
-  const detailed = briefs.filter(({ text }) => hasSubcommands(text) || optionListOf(text));
-  const sections = detailed.flatMap((help) => {
-    const { path } = help;
-    const notes = commonOptions(path[0]).map((option) =>
-      option.replace(/^(\S+ \S+)/, 'Every subcommand takes `$1`:'),
-    );
-    return [
-      ...(path.length > 0 ? [`#${'#'.repeat(path.length)} ${path.join(' ')}\n`] : []),
-      bodyOf(help, detailed),
-      ...(path.length === 1 ? notes.map((note) => `${note}.\n`) : []),
-    ];
-  });
-  return sections.join('\n');
+/** A command's usage, then its indented help. A long list of options appears only once. */
+function entryOf({ path, text }: CommandHelp, leaves: readonly CommandHelp[]): string {
+  const options = optionsOf(text);
+  const first = leaves.find((other) => oneLine(optionsOf(other.text)) === oneLine(options))!;
+  const isRepeated = first.path !== path && options.split(' --').length > 4;
+  const listed = isRepeated ? `  (options as for ${first.path.join(' ')})\n` : options;
+  const [usage, ...lines] = text.replace(`Options:\n${options}`, () => listed).split('\n');
+  const help = lines.filter((line) => line !== '').map((line) => `  ${line}\n`);
+  return `${usage!.replace(/^Usage: helios-cli | \[options\]/g, '')}\n${help.join('')}`;
+}
+
+function codeBlock(text: string): string {
+  return `\`\`\`text\n${text}\`\`\`\n`;
+}
+
+/** The section of a top-level command. `helps` has its help, then that of all its subcommands. */
+function sectionOf(helps: readonly CommandHelp[]): string[] {
+  const optionsIn = (text: string) => (text.match(COMMON_OPTIONS) ?? []).map(oneLine);
+  const full = helps.filter(({ text }) => !hasSubcommands(text));
+  const isCommon = (option: string) =>
+    full.length > 1 && full.every(({ text }) => optionsIn(text).includes(option));
+  const leaves = full.map(({ path, text }) => ({
+    path,
+    text: text.replace(COMMON_OPTIONS, (option) => (isCommon(oneLine(option)) ? '' : option)),
+  }));
+  const notes = optionsIn(full[0]?.text ?? '')
+    .filter(isCommon)
+    .map((option) => `${option.replace(/^(\S+ \S+)/, 'Every subcommand takes `$1`:')}.\n`);
+  const groups = Map.groupBy(leaves, ({ path }) => path.slice(0, -1).join(' ') || path[0]!);
+  return [...groups].flatMap(([title, members], at) => [
+    `${at === 0 ? '##' : '###'} ${title}\n`,
+    ...(at === 0 ? notes : []),
+    codeBlock(members.map((help) => entryOf(help, leaves)).join('\n')),
+  ]);
 }
 
 it('the helios-cli reference matches --help', async () => {
+  const [root, ...helps] = await helpOf([]);
+  // The root's help already shows the arguments and the description of the other commands.
+  const detailed = [...Map.groupBy(helps, ({ path }) => path[0]).values()].filter(
+    (group) => group.length > 1 || optionsOf(group[0]!.text) !== '',
+  );
   const page = `# helios-cli
 
 This page is generated from \`--help\`. Only commands with their own options or subcommands
 have a section.
 
-${sectionsOf(await helpOf([]))}`;
-  expect(page).toContain('\n### queue hold\n');
+${[codeBlock(root!.text), ...detailed.flatMap(sectionOf)].join('\n')}`;
+  expect(page).toContain('\nqueue hold [id...]\n');
   await expect(page).toMatchFileSnapshot('../../../docs/reference/cli.md');
 });
 
