@@ -7,7 +7,7 @@ import { drawChart, readChartData } from '../bench/chart.js';
 import type { Figure } from '../bench/figure.js';
 import { withHeadlines } from './headlines.js';
 import type { Measurements } from './measurements.js';
-import { formatNumber, tableNames, withTable } from './page.js';
+import { formatNumber, REDISRAFT_TABLE, tableNames, withTable } from './page.js';
 import { TABLES } from './tables.js';
 
 const PAGE = readPage('docs/reference/performance.md');
@@ -16,10 +16,11 @@ function reporting(figures: Figure[], output = ''): Measurements {
   return { benchmark: async () => figures, program: async () => output, mailPackages: () => '' };
 }
 
-it('the page has no table that the tool does not measure, and each names its version', () => {
-  expect(tableNames(PAGE)).toEqual(Object.keys(TABLES));
+it("the tool measures every table but RedisRaft's, and each names its version", () => {
+  const names = [REDISRAFT_TABLE, ...Object.keys(TABLES)];
+  expect(tableNames(PAGE)).toEqual(names);
   const stamped = /^<!-- table: \S+ -->\n(?:\|.*\n)+\n\*Helios \d.*\*\n<!-- end -->$/gm;
-  expect(PAGE.match(stamped)).toHaveLength(Object.keys(TABLES).length);
+  expect(PAGE.match(stamped)).toHaveLength(names.length);
   expect(PAGE.replace(stamped, '')).not.toMatch(/^\|/m);
 });
 
@@ -81,5 +82,18 @@ it('the headlines give the geometric mean of the CPU time', () => {
     { ...readChartData(), figures: { apps } },
     PAGE,
   );
-  expect(text).toContain('| CPU time per application operation | 40 µs | 10 µs |');
+  expect(text).toMatch(/^\| CPU time per application operation \| 40 µs \| Valkey \S+: 10 µs \|$/m);
+});
+
+it('the headlines begin with the spread against RedisRaft, and skip unmeasured cells', () => {
+  const table = [
+    ['workload', 'zones', 'loopback'],
+    ['SET', '3', '0.5'],
+    ['GET', '', '1.2'],
+    ['LPUSH', '2.1', '0.9'],
+  ];
+  const page = withTable(PAGE, REDISRAFT_TABLE, table, '*Helios 9.9.9.*');
+  expect(withHeadlines(readPage('README.md'), readChartData(), page)).toContain(`|---|
+| write throughput across three zones | 2.1 to 3.0 times | RedisRaft, with equal guarantees |
+| throughput on loopback | 0.50 to 1.2 times | RedisRaft, with equal guarantees |`);
 });

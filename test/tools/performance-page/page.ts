@@ -3,6 +3,9 @@
 /** The first row is the header. */
 export type Table = readonly (readonly string[])[];
 
+/** The only table that this tool does not measure, because it needs a build of RedisRaft. */
+export const REDISRAFT_TABLE = 'redisraft';
+
 const END_MARKER = '<!-- end -->';
 
 export function formatNumber(value: number): string {
@@ -24,12 +27,17 @@ function rangeOf(page: string, name: string): [start: number, end: number] {
   return [start + marker.length, end];
 }
 
+/** A table of the page, without its header. */
+export function rowsOf(page: string, name: string): Table {
+  const lines = page.slice(...rangeOf(page, name)).match(/^\| .* \|$/gm) ?? [];
+  return lines.slice(1).map((line) => line.slice(2, -2).split(' | '));
+}
+
 /** The cells that follow `label` in a table of the page. */
 export function rowOf(page: string, name: string, label: string): string[] {
-  const lines = page.slice(...rangeOf(page, name)).split('\n');
-  const line = lines.find((each) => each.startsWith(`| ${label} |`));
-  if (line === undefined) throw new Error(`the table "${name}" has no row "${label}"`);
-  return line.slice(2, -2).split(' | ').slice(1);
+  const row = rowsOf(page, name).find(([first]) => first === label);
+  if (row === undefined) throw new Error(`the table "${name}" has no row "${label}"`);
+  return row.slice(1);
 }
 
 /** The table as Markdown. */

@@ -10,7 +10,8 @@ import { figureOf, type Measurements, pair } from './measurements.js';
 import { formatNumber, type Table } from './page.js';
 
 export const MEAN = '**geometric mean**';
-const WRITING_MEAN = 'mean without the three read-heavy rows';
+export const WRITING_MEAN = 'mean without the three read-heavy rows';
+export const XFS_MEAN = 'mean of all rows on XFS';
 
 const ROUNDS = 3;
 const READ_HEAVY = ['reads-beside-writes', 'reads-at-third-member', 'connect-per-request'];
@@ -74,7 +75,7 @@ async function applicationTable(measure: Measurements, placement: Placement): Pr
 export async function otherZone(measure: Measurements): Promise<Table> {
   const table = await applicationTable(measure, 'outside');
   const onXfs = await measureApplications(measure, 'xfs', 'outside');
-  return [...table, meanRow('mean of all rows on XFS', onXfs, ALL_ROWS)];
+  return [...table, meanRow(XFS_MEAN, onXfs, ALL_ROWS)];
 }
 
 export async function sameZone(measure: Measurements): Promise<Table> {
