@@ -98,12 +98,17 @@ function commandsWhere(isIncluded: (command: Command) => boolean): Command[] {
     .sort((a, b) => (a.name < b.name ? -1 : 1));
 }
 
+function descriptionOf(command: Command): string {
+  const { name, summary, differs } = command;
+  if (isStandard(command)) return 'As in Redis.';
+  if (name.startsWith('groups|')) return 'See [Sharding](sharding.md#the-groups-command).';
+  const text = differs === '' ? summary : `${summary} **Differs:** ${differs}`;
+  return text.replaceAll('|', '\\|');
+}
+
 /** The cells after the name. Commands with the same cells share a row. */
 function cellsOf(command: Command, withScope: boolean): string {
-  const { summary, differs } = command;
-  const own = differs === '' ? summary : `${summary} **Differs:** ${differs}`;
-  const text = isStandard(command) ? 'As in Redis.' : own.replaceAll('|', '\\|');
-  return withScope ? `${scopeOf(command)} | ${text}` : text;
+  return [...(withScope ? [scopeOf(command)] : []), descriptionOf(command)].join(' | ');
 }
 
 function commandTable(commands: readonly Command[]): string {

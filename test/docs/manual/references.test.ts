@@ -42,24 +42,33 @@ function hasSubcommands(text: string): boolean {
   return /^Usage: .*\[command\]$/m.test(text);
 }
 
-/** The lines below `Options:` in a help text. */
-function optionsOf(text: string): string {
-  return /^Options:\n((?: .*\n)*)/m.exec(text)?.[1] ?? '';
-}
+const OPTIONS = /^Options:\n(?: .*\n)*/m;
 
 function oneLine(text: string): string {
   return text.trim().replace(/\s+/g, ' ');
 }
 
-/** A command's usage, then its indented help. A long list of options appears only once. */
-function entryOf({ path, text }: CommandHelp, leaves: readonly CommandHelp[]): string {
-  const options = optionsOf(text);
-  const first = leaves.find((other) => oneLine(optionsOf(other.text)) === oneLine(options))!;
-  const isRepeated = first.path !== path && options.split(' --').length > 4;
-  const listed = isRepeated ? `  (options as for ${first.path.join(' ')})\n` : options;
-  const [usage, ...lines] = text.replace(`Options:\n${options}`, () => listed).split('\n');
-  const help = lines.filter((line) => line !== '').map((line) => `  ${line}\n`);
-  return `${usage!.replace(/^Usage: helios-cli | \[options\]/g, '')}\n${help.join('')}`;
+/** The options of a help text, each with its continuation lines. */
+function optionListOf(text: string): string[] {
+  return OPTIONS.exec(text)?.[0].match(/^ {2}-.*\n(?: {3,}.*\n)*/gm) ?? [];
+}
+
+/** A command's usage, then its indented help. Options that it shares with `earlier` are only named. */
+function entryOf(help: CommandHelp, earlier: readonly CommandHelp[]): string {
+  const options = optionListOf(help.text);
+  const sharedWith = ({ text }: CommandHelp) =>
+    options.filter((option) => optionListOf(text).map(oneLine).includes(oneLine(option)));
+  const [model] = earlier.toSorted((a, b) => sharedWith(b).length - sharedWith(a).length);
+  let listed = options.join('');
+  if (model !== undefined && sharedWith(model).length > 1) {
+    const shared = sharedWith(model);
+    const names = shared.map((option) => /--[\w-]+/.exec(option)![0]).join(', ');
+    const others = options.filter((option) => !shared.includes(option));
+    listed = `  ${names}: see ${model.path.join(' ')}\n${others.join('')}`;
+  }
+  const [usage, ...lines] = help.text.replace(OPTIONS, () => listed).split('\n');
+  const indented = lines.filter((line) => line !== '').map((line) => `  ${line}\n`);
+  return `${usage!.replace(/^Usage: helios-cli | \[options\]/g, '')}\n${indented.join('')}`;
 }
 
 function codeBlock(text: string): string {
@@ -83,7 +92,7 @@ function sectionOf(helps: readonly CommandHelp[]): string[] {
   return [...groups].flatMap(([title, members], at) => [
     `${at === 0 ? '##' : '###'} ${title}\n`,
     ...(at === 0 ? notes : []),
-    codeBlock(members.map((help) => entryOf(help, leaves)).join('\n')),
+    codeBlock(members.map((help, index) => entryOf(help, members.slice(0, index))).join('\n')),
   ]);
 }
 
@@ -91,7 +100,7 @@ it('the helios-cli reference matches --help', async () => {
   const [root, ...helps] = await helpOf([]);
   // The root's help already shows the arguments and the description of the other commands.
   const detailed = [...Map.groupBy(helps, ({ path }) => path[0]).values()].filter(
-    (group) => group.length > 1 || optionsOf(group[0]!.text) !== '',
+    (group) => group.length > 1 || optionListOf(group[0]!.text).length > 0,
   );
   const page = `# helios-cli
 

@@ -123,7 +123,7 @@ export class Sequence {
     expect(this.site.served!.writes).toEqual(expect.arrayContaining([...writes]));
   }
 
-  /** Follows "Which release runs" in docs/deploy/plan.md. */
+  /** Follows "Which release runs" in docs/reference/deploy.md. */
   #wantedVersion(mode: string, { versions }: SiteState): string {
     if (mode.includes('--uninstall')) return '';
     if (mode.includes('--rollback')) return OLD;
