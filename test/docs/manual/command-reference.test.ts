@@ -152,7 +152,8 @@ and [what is not available](#not-available).
 For a command's summary and syntax, type \`help SET\` in \`redis-cli\`.
 A command with subcommands lists them with \`HELP\`.
 
-[Tests](../internals/testing.md) compare each command with a real Redis or Valkey server, unless it is marked †.
+[Tests](../internals/testing.md) compare each command with a real Redis or Valkey server,
+unless it is marked †.
 
 The scope says whose state a command reads or changes: that of the calling \`connection\`,
 of the \`node\` that receives it, of that node's \`shard\`, or of the whole \`cluster\`.
