@@ -78,7 +78,7 @@ export const MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'slow-disk-hangs',
-    file: 'store/replica/assemble.ts',
+    file: 'store/member/assemble.ts',
     from: 'durable.oldest + store.steps',
     to: 'durable.oldest',
     profile: 'busy',
@@ -171,14 +171,14 @@ export const MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'read-does-not-wait-for-apply',
-    file: 'store/replica/reads.ts',
+    file: 'store/replica/reads/reads.ts',
     from: '} else if (index <= appliedIndex && this.#confirmed.length === 0) {',
     to: '} else if (index <= appliedIndex + 2 && this.#confirmed.length === 0) {',
     profile: 'swarm',
   },
   {
     name: 'early-read-of-an-old-state-counts',
-    file: 'store/replica/reads.ts',
+    file: 'store/replica/reads/reads.ts',
     from: 'this.#wasInTime = index >= 0 && index <= batch.earlyIndex;',
     to: 'this.#wasInTime = index >= 0 && batch.earlyIndex >= 0;',
     profile: 'swarm',
@@ -356,7 +356,7 @@ export const MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'promoted-without-catching-up',
-    file: 'store/replica/membership/membership-plan.ts',
+    file: 'store/supervision/membership/membership-plan.ts',
     from: '?? false) && standing.acknowledges && caughtUp;',
     to: '?? false) && standing.acknowledges;',
     profile: 'spares',
@@ -384,14 +384,14 @@ export const MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'removed-uuid-rejoins',
-    file: 'store/replica/membership/membership-requests.ts',
+    file: 'store/supervision/membership/membership-requests.ts',
     from: '  if (removed.includes(uuid)) {',
     to: '  if (uuid === id) {',
     profile: 'joint',
   },
   {
     name: 'wiped-node-keeps-its-uuid',
-    file: 'store/replica/boot/open-member.ts',
+    file: 'store/member/boot/open-member.ts',
     from: 'const uuid = state.identity?.uuid ?? platform.entropy.uuid();',
     to: "const uuid = state.identity?.uuid ?? nodeId.padEnd(36, '0');",
     profile: 'witness',
@@ -541,7 +541,7 @@ export const MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'peer-authentication-skipped',
-    file: 'store/replica/membership/peer-check.ts',
+    file: 'store/supervision/membership/peer-check.ts',
     from: '!member.trusted && !this.#holdsMemberKey(member, row)) {',
     to: '!member.trusted && false) {',
     profile: 'unauthorized-peers',

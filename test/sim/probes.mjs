@@ -258,12 +258,12 @@ export const PLACES = [
   },
   {
     name: 'wrong cluster refused',
-    file: 'store/replica/membership/peer-check.ts',
+    file: 'store/supervision/membership/peer-check.ts',
     at: "if (own !== '' && member.clusterId !== '' && member.clusterId !== own) {",
   },
   {
     name: 'removed node refused',
-    file: 'store/replica/membership/peer-check.ts',
+    file: 'store/supervision/membership/peer-check.ts',
     at: 'if (committed.removed.includes(uuid)) return removed(id);',
     before: true,
     when: 'committed.removed.includes(uuid)',

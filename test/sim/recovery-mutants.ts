@@ -61,7 +61,7 @@ export const RECOVERY_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'fence-is-forgotten-at-restart',
-    file: 'store/replica/membership/fence.ts',
+    file: 'store/supervision/membership/fence.ts',
     from: 'if (fence !== undefined) this.#enforce(',
     to: 'if (false) this.#enforce(',
     profile: 'recovery',

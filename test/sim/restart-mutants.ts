@@ -19,7 +19,7 @@ export const RESTART_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'restart-forgets-streamed-membership',
-    file: 'store/replica/boot/replay-log.ts',
+    file: 'store/member/boot/replay-log.ts',
     from: 'membership ?? applied!.membership',
     to: 'applied?.membership ?? membership!',
     profile: 'restart',

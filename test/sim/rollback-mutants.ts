@@ -26,14 +26,14 @@ export const ROLLBACK_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'logged-commit-index-is-forgotten',
-    file: 'store/replica/boot/open-member.ts',
+    file: 'store/member/boot/open-member.ts',
     from: 'record.commitIndex ?? 0',
     to: '0',
     profile: 'rollback',
   },
   {
     name: 'shutdown-forgets-commit-index',
-    file: 'store/replica/boot/open-member.ts',
+    file: 'store/member/boot/open-member.ts',
     from: 'shutdown?.commitIndex ?? 0',
     to: '0',
     profile: 'rollback',

@@ -114,7 +114,7 @@ export const SLOT_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'restored-group-keeps-its-slots',
-    file: 'store/replica/boot/restore.ts',
+    file: 'store/offline/restore.ts',
     from: 'else slots.disown();',
     to: '',
     profile,

@@ -47,7 +47,7 @@ export const VALUE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'member-serves-with-missing-values',
-    file: 'store/replica/server-port.ts',
+    file: 'store/member/server-port.ts',
     from: 'return refusalFor(this.conditions & REFUSES_DATA);',
     to: "return refusalFor(this.conditions & REFUSES_DATA & ~CONDITION['values-dropped']);",
     profile: 'bodies',

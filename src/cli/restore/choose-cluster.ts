@@ -17,7 +17,7 @@ import { parseSegmentFiles } from '../../store/backup/names.js';
 import type { BackupTarget } from '../../store/backup/target.js';
 import { survivingHistory } from '../../store/backup/timelines.js';
 import type { Keyspace } from '../../store/keyspace/keyspace.js';
-import { withRestoredData } from '../../store/replica/boot/restore.js';
+import { withRestoredData } from '../../store/offline/restore.js';
 import { loaderOptions } from './loader-options.js';
 import type { Warn } from './messages.js';
 

@@ -5,9 +5,9 @@ import type { Variables } from '../../store/backup/bucket.js';
 import { hasBackups, listBackups, type StoredBackup } from '../../store/backup/catalogue.js';
 import { problemOfBackup } from '../../store/backup/restorable.js';
 import type { BackupTarget } from '../../store/backup/target.js';
+import type { KeyEvent } from '../../store/offline/key-expiry.js';
+import { keyHistory } from '../../store/offline/key-history.js';
 import { systemPlatform } from '../../store/platform/platform.js';
-import type { KeyEvent } from '../../store/replica/boot/key-expiry.js';
-import { keyHistory } from '../../store/replica/boot/key-history.js';
 import { allCommands } from '../../store/server/commands/registry.js';
 import { withAdvice } from './messages.js';
 

@@ -2,7 +2,7 @@
 
 import { OperationalError } from '../../base/errors.js';
 import { isoTime } from '../../platform/time/iso-time.js';
-import type { ReplayEnd } from '../../store/replica/boot/own-data.js';
+import type { ReplayEnd } from '../../store/offline/directory-data.js';
 import { DamageError } from '../../store/storage/storage-errors.js';
 
 export const NEWER_LOG_ADVICE =

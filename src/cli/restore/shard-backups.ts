@@ -15,7 +15,7 @@ import type { RestorePoint, TimedIndex } from '../../store/backup/moment.js';
 import { findBackupCovering } from '../../store/backup/restorable.js';
 import type { BackupTarget } from '../../store/backup/target.js';
 import { survivingHistory } from '../../store/backup/timelines.js';
-import { type RestoreSource, withRestoredData } from '../../store/replica/boot/restore.js';
+import { type RestoreSource, withRestoredData } from '../../store/offline/restore.js';
 import { CliError } from '../frame/errors.js';
 import type { CliSession } from '../frame/session.js';
 import { chooseCluster } from './choose-cluster.js';

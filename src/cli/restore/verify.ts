@@ -12,7 +12,7 @@ import {
 import { BackupReplacedError, retryIfReplaced } from '../../store/backup/removal.js';
 import { latestStateObstacles, problemOfBackup } from '../../store/backup/restorable.js';
 import type { BackupTarget } from '../../store/backup/target.js';
-import { loadBackup } from '../../store/replica/boot/restore.js';
+import { loadBackup } from '../../store/offline/restore.js';
 import { loaderOptions } from './loader-options.js';
 import { type Warn, withAdvice } from './messages.js';
 

@@ -1,5 +1,5 @@
 // Challenge-response authentication of the default user, used by joining nodes
-// (store/replica/boot/seed-node.ts). Proofs derive from this node's `requirepass`, not from the
+// (store/member/boot/seed-node.ts). Proofs derive from this node's `requirepass`, not from the
 // replicated password hash, which anyone with a backup could read.
 
 import { constantTimeEqual, sha256 } from '../../platform/crypto/checksum.js';

@@ -6,10 +6,10 @@
 import { reasonOf } from '../../base/errors.js';
 import { type PreparedReload, Reloader, secretFilesOf } from '../../service/reloader.js';
 import { FEATURE_LEVEL } from '../../store/commands/spec.js';
+import type { GroupParts } from '../../store/member/assemble.js';
+import { REPLICATION_LIMITS } from '../../store/member/boot/start-core.js';
+import type { RestartRequest } from '../../store/member/group-member.js';
 import { systemPlatform } from '../../store/platform/platform.js';
-import type { GroupParts } from '../../store/replica/assemble.js';
-import { REPLICATION_LIMITS } from '../../store/replica/boot/start-core.js';
-import type { RestartRequest } from '../../store/replica/group-member.js';
 import { ReloadBackoff } from '../../store/replica/reload-backoff.js';
 import {
   NEEDS_RESTART,

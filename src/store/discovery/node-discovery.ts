@@ -13,13 +13,13 @@ import type { ProvenIdentity } from '../../platform/crypto/discovery-proof.js';
 import { readPem } from '../../platform/network/credential-files.js';
 import { MdnsResponder } from '../../platform/network/mdns.js';
 import type { Clock, Timer } from '../../platform/time/clock.js';
-import type { GroupMember } from '../replica/group-member.js';
+import type { GroupMember } from '../member/group-member.js';
 import type { AtlasValues } from '../settings/atlas-settings.js';
 import type { Config } from '../settings/load.js';
 import { AddressHints } from './address-hints.js';
 import { joinThrough } from './join-cluster.js';
 import { planJoin } from './join-plan.js';
-import { identityOf } from './own-identity.js';
+import { identityOf } from './proven-identity.js';
 
 export interface NodeDiscoveryParts {
   readonly config: Config;

@@ -6,8 +6,8 @@ import type { Disk } from '../../platform/files/disk.js';
 import type { ProcessInfo } from '../../platform/process.js';
 import type { MemberProfile } from '../peer/handshake.js';
 import type { Config } from '../settings/load.js';
+import type { PeerCheck } from '../supervision/membership/peer-check.js';
 import type { GroupContext } from './group-context.js';
-import type { PeerCheck } from './membership/peer-check.js';
 
 const MB = 2 ** 20;
 /** Memory that does not depend on the data: the runtime, buffers, Lua and the script reserve. */

@@ -7,8 +7,8 @@ import type {
   ApiFinding,
   ClusterDiagnosis,
 } from '../../../src/gateway/diagnosis/diagnosis-types.js';
+import { ServerPort } from '../../../src/store/member/server-port.js';
 import { READ_TIMEOUT } from '../../../src/store/replica/errors.js';
-import { ServerPort } from '../../../src/store/replica/server-port.js';
 import { eventually } from '../../harness/waiting.js';
 import { PartitionedNodes } from '../store/replica/partitioned-nodes.js';
 import { cli, doctorReports } from './run-cli.js';

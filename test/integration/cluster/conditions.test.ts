@@ -13,7 +13,7 @@ import { restartVerdict } from '../../../src/deploy/rollout/restart-gate.js';
 import { infoOf, peerFields } from '../../../src/diagnostics/cluster-view.js';
 import { listedMember, storeViewOf } from '../../../src/diagnostics/member-views.js';
 import type { Overview } from '../../../src/gateway/api-types.js';
-import { planRemove } from '../../../src/store/replica/membership/membership-requests.js';
+import { planRemove } from '../../../src/store/supervision/membership/membership-requests.js';
 import { freePorts } from '../../harness/ports.js';
 import { eventually, sleep, until } from '../../harness/waiting.js';
 import { cli } from '../cli/run-cli.js';

@@ -2,9 +2,9 @@
 // before its leader (src/store/raft/announcements.ts). The episodes drop chosen messages, because
 // random faults rarely keep a commit from the leader for long.
 
+import type { GroupParts } from '../../../src/store/member/assemble.js';
 import type { PeerMessage } from '../../../src/store/peer/raft-codec.js';
 import { rosterMember, uuidOf, withMember } from '../../../src/store/raft/roster.js';
-import type { GroupParts } from '../../../src/store/replica/assemble.js';
 import { BaseRun } from './base-run.js';
 import {
   type EpisodeContext,

@@ -3,8 +3,8 @@
 // never serve clients at once, no cluster serves without a member's earlier data, and no
 // acknowledged write is lost.
 
+import type { GroupParts } from '../../../src/store/member/assemble.js';
 import { allMembers } from '../../../src/store/raft/membership.js';
-import type { GroupParts } from '../../../src/store/replica/assemble.js';
 import { BaseRun } from './base-run.js';
 import type { Operation, SimClient } from './client.js';
 import type { SimHost } from './host.js';

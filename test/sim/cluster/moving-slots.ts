@@ -5,7 +5,7 @@
 
 import { EVICT } from '../../../src/store/commands/eviction.js';
 import { NODE } from '../../../src/store/machine/acl/users.js';
-import { ServerPort } from '../../../src/store/replica/server-port.js';
+import { ServerPort } from '../../../src/store/member/server-port.js';
 import { InternalWrite } from '../../../src/store/server/internal-write.js';
 import type { Shards } from '../../../src/store/server/sharding/shards.js';
 import { fixtureFor, randomCall } from '../../harness/every-write.js';

@@ -2,8 +2,8 @@
 // changed none of these need no checks.
 
 import type { LoggedRecord } from '../../../src/store/base/log-entry.js';
+import type { GroupParts } from '../../../src/store/member/assemble.js';
 import type { Entry, Membership, Role } from '../../../src/store/raft/types.js';
-import type { GroupParts } from '../../../src/store/replica/assemble.js';
 
 export class ObservedState {
   readonly terms = new Map<number, number>();

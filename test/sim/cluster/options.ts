@@ -5,7 +5,7 @@ import type { Rng } from '../../../src/store/base/rng.js';
 import {
   REPLICATION_LIMITS,
   type ReplicationLimits,
-} from '../../../src/store/replica/boot/start-core.js';
+} from '../../../src/store/member/boot/start-core.js';
 import type { DiskOptions } from './disk.js';
 import type { NetOptions } from './net.js';
 import type { ZoneLayout } from './zone-layouts.js';

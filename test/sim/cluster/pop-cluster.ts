@@ -4,9 +4,9 @@
 import { keySlot } from '../../../src/base/protocol/key-slot.js';
 import { ListValue } from '../../../src/store/keyspace/list.js';
 import { Machine } from '../../../src/store/machine/machine.js';
+import { loadOwnData } from '../../../src/store/offline/directory-data.js';
+import { restoreBackup } from '../../../src/store/offline/restore.js';
 import type { Platform } from '../../../src/store/platform/platform.js';
-import { loadOwnData } from '../../../src/store/replica/boot/own-data.js';
-import { restoreBackup } from '../../../src/store/replica/boot/restore.js';
 import { allCommands } from '../../../src/store/server/commands/registry.js';
 import { findBackup } from '../../../src/store/storage/backup.js';
 import { BaseRun } from './base-run.js';

@@ -3,9 +3,9 @@
 
 import { EVICT } from '../../../src/store/commands/eviction.js';
 import { NODE } from '../../../src/store/machine/acl/users.js';
-import { ServerPort } from '../../../src/store/replica/server-port.js';
-import { hasOriginFailed } from '../../../src/store/replica/writes/failed-origins.js';
+import { ServerPort } from '../../../src/store/member/server-port.js';
 import { InternalWrite } from '../../../src/store/server/internal-write.js';
+import { hasOriginFailed } from '../../../src/store/supervision/health/failed-origins.js';
 import { expect, OK, SCRIPTED_CLIENT_ADDRESS, type ScriptedClient } from './episode.js';
 import type { SimHost } from './host.js';
 import { elementsOf, PopClusterRun } from './pop-cluster.js';

@@ -4,7 +4,7 @@
 
 import { Rng } from '../../../src/store/base/rng.js';
 import { NODE } from '../../../src/store/machine/acl/users.js';
-import { ServerPort } from '../../../src/store/replica/server-port.js';
+import { ServerPort } from '../../../src/store/member/server-port.js';
 import { InternalWrite } from '../../../src/store/server/internal-write.js';
 import type { Operation, SimClient } from './client.js';
 import { expect, SETTLE_MS } from './episode.js';

@@ -3,7 +3,7 @@
 
 import type { Rng } from '../../../src/store/base/rng.js';
 import { dataCommands } from '../../../src/store/commands/registry.js';
-import type { GroupParts } from '../../../src/store/replica/assemble.js';
+import type { GroupParts } from '../../../src/store/member/assemble.js';
 import { fixtureFor, randomCall, WRITE_COMMANDS } from '../../harness/every-write.js';
 import type { Operation } from './client.js';
 import { type Command, type OperationPlan, read, write } from './operations.js';

@@ -2,7 +2,7 @@
 // produce them: a partition just before or after a migration decision, and a shard restore.
 
 import type { Rng } from '../../../src/store/base/rng.js';
-import { restoreBackup } from '../../../src/store/replica/boot/restore.js';
+import { restoreBackup } from '../../../src/store/offline/restore.js';
 import { allCommands } from '../../../src/store/server/commands/registry.js';
 import {
   type EpisodeContext,

@@ -2,7 +2,7 @@
 // when.
 
 import { keySlot } from '../../../src/base/protocol/key-slot.js';
-import type { GroupParts } from '../../../src/store/replica/assemble.js';
+import type { GroupParts } from '../../../src/store/member/assemble.js';
 import type { SimHost } from './host.js';
 import { RESP_PORT } from './node-config.js';
 

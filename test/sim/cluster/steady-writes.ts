@@ -1,6 +1,6 @@
 // An open-loop write load on the leader of three nodes, with a fixed network and disk latency.
 
-import { REPLICATION_LIMITS } from '../../../src/store/replica/boot/start-core.js';
+import { REPLICATION_LIMITS } from '../../../src/store/member/boot/start-core.js';
 import { encodeCommand } from '../../../src/store/resp/request.js';
 import { BaseRun } from './base-run.js';
 import type { SimHost } from './host.js';

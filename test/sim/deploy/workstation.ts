@@ -27,7 +27,7 @@ import { restoredClusterId } from '../../../src/store/backup/lineage.js';
 import { SNAPSHOT, storedName } from '../../../src/store/backup/names.js';
 import { findBackupCovering } from '../../../src/store/backup/restorable.js';
 import { pathIn, readWhole } from '../../../src/store/backup/target.js';
-import * as boot from '../../../src/store/replica/boot/restore.js';
+import * as boot from '../../../src/store/offline/restore.js';
 import { atlasSettings } from '../../../src/store/settings/atlas-settings.js';
 import { ModelSsh, probe } from './agent.js';
 import { ModelClient } from './client.js';

@@ -26,7 +26,9 @@ export interface Drill extends Step {
   readonly repeatAfter: readonly string[];
 }
 
-const CONSENSUS = ['src/store/raft', 'src/store/replica', 'src/store/storage', 'src/store/peer'];
+const CONSENSUS = ['raft', 'replica', 'supervision', 'offline', 'member', 'storage', 'peer'].map(
+  (folder) => `src/store/${folder}`,
+);
 const SHARDING = ['src/store/machine/sharding', 'src/store/server/sharding'];
 const COMMANDS = ['src/store/commands', 'src/store/keyspace', 'src/store/lua'];
 const CONNECTIONS = ['src/store/server/connection', 'src/store/resp'];

@@ -29,7 +29,10 @@ export const MAY_IMPORT: Readonly<Record<string, string>> = {
   'store/storage': 'base platform',
   'store/backup': 'base platform store/storage',
   'store/peer': 'base platform store/raft/messages store/raft/membership-json store/raft/timeline',
-  'store/replica': BELOW_REPLICA,
+  'store/replica': `store/supervision ${BELOW_REPLICA}`,
+  'store/supervision': `store/member/assemble store/replica ${BELOW_REPLICA}`,
+  'store/offline': `store/replica ${BELOW_REPLICA}`,
+  'store/member': `store/replica store/supervision store/offline ${BELOW_REPLICA}`,
   'store/server': `store/resp store/commands store/keyspace store/machine/machine
     store/machine/payload store/machine/acl/users store/machine/pops/ store/machine/replay/
     store/machine/sharding/
@@ -73,6 +76,7 @@ export const MAY_IMPORT: Readonly<Record<string, string>> = {
 /** Additional allowed imports, by path prefix. */
 const EXCEPTIONS: Readonly<Record<string, string>> = {
   'store/storage/rdb/': 'store/keyspace',
+  'store/discovery/': 'store/member',
   'store/storage/foreign-data': 'store/keyspace',
   // The library embeds an SMTP node.
   'mail/shared-mail': 'mail/node',
@@ -84,7 +88,7 @@ const EXCEPTIONS: Readonly<Record<string, string>> = {
   'cli/mailbox-daemon': 'programs/cluster/mailbox',
   'cli/backup/backup-keys': 'store/platform',
   // Restores a backup without a node.
-  'cli/restore/': `store/platform store/replica/boot/restore store/replica/boot/key-history
+  'cli/restore/': `store/platform store/offline
     store/server/commands/registry store/storage/storage-errors store/storage/rdb/dump
     store/keyspace store/machine/machine store/machine/replay/protected-keys
     store/commands/keys/flushed-lists`,

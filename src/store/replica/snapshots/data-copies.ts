@@ -8,8 +8,8 @@ import type { SnapshotFile } from '../../storage/log-store.js';
 import { readAux } from '../../storage/rdb/aux-fields.js';
 import type { MembershipStatus } from '../group.js';
 import { MemberLog } from './log-copy.js';
-import type { OwnSnapshots } from './own-snapshots.js';
 import type { SnapshotParts } from './snapshot-base.js';
+import type { OwnSnapshots } from './snapshotter.js';
 
 export interface DataCopiesParts extends SnapshotParts {
   readonly own: OwnSnapshots;

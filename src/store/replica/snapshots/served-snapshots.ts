@@ -9,10 +9,10 @@ import { waitUntil } from '../../platform/wait-until.js';
 import type { SnapshotFile, SnapshotPosition } from '../../storage/log-store.js';
 import { verifyRdb } from '../../storage/rdb/reader.js';
 import { feedHistory } from './history-feeder.js';
-import type { OwnSnapshots } from './own-snapshots.js';
 import type { SnapshotParts } from './snapshot-base.js';
 import { sendSnapshot } from './snapshot-sender.js';
 import { REST_MS, SLICE_MS } from './snapshot-walk.js';
+import type { OwnSnapshots } from './snapshotter.js';
 
 /** For this long after receiving a snapshot, a member is sent the log instead of another one. */
 const CATCH_UP_MS = 60_000;

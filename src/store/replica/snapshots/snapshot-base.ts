@@ -1,5 +1,5 @@
 // The base of this member's log: the newest durable snapshot. It is replaced by this member's own
-// snapshots (own-snapshots.ts) and by those of other members (state-transfer.ts), one at a time,
+// snapshots (snapshotter.ts) and by those of other members (state-transfer.ts), one at a time,
 // and never goes back.
 
 import { assert } from '../../../base/assert.js';

@@ -15,11 +15,11 @@ import { backupName, parseCurrentMarkers } from '../../../../src/store/backup/na
 import { findBackupCovering } from '../../../../src/store/backup/restorable.js';
 import { writeWhole } from '../../../../src/store/backup/target.js';
 import { writeBackup } from '../../../../src/store/backup/write-backup.js';
+import { ServerPort } from '../../../../src/store/member/server-port.js';
+import { loadBackup } from '../../../../src/store/offline/restore.js';
 import { systemPlatform } from '../../../../src/store/platform/platform.js';
-import { loadBackup } from '../../../../src/store/replica/boot/restore.js';
 import { READ_TIMEOUT } from '../../../../src/store/replica/errors.js';
 import type { MemberInfo } from '../../../../src/store/replica/group.js';
-import { ServerPort } from '../../../../src/store/replica/server-port.js';
 import {
   backupMember,
   ScheduledBackups,

@@ -2,8 +2,8 @@
 
 import { afterEach, expect, it } from 'vitest';
 import type { Clock } from '../../../../src/platform/time/clock.js';
+import { ServerPort } from '../../../../src/store/member/server-port.js';
 import { systemPlatform } from '../../../../src/store/platform/platform.js';
-import { ServerPort } from '../../../../src/store/replica/server-port.js';
 import { until } from '../../../harness/waiting.js';
 import { NodeGroup } from './in-process-nodes.js';
 

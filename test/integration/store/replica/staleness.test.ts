@@ -1,7 +1,7 @@
 // Bounded-staleness reads, and reads over HTTP on the minority side of a partition.
 
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { Staleness } from '../../../../src/store/replica/staleness.js';
+import { Staleness } from '../../../../src/store/replica/reads/staleness.js';
 import { eventually } from '../../../harness/waiting.js';
 import { PartitionedNodes } from './partitioned-nodes.js';
 

@@ -8,7 +8,7 @@ import { Rng } from '../../../../src/store/base/rng.js';
 import { UnreadableValueError } from '../../../../src/store/base/value-storage.js';
 import { OUT_OF_MEMORY } from '../../../../src/store/commands/errors.js';
 import { systemPlatform } from '../../../../src/store/platform/platform.js';
-import { openValueFile } from '../../../../src/store/replica/boot/open-value-file.js';
+import { openValueFile } from '../../../../src/store/replica/open-value-file.js';
 import { OK } from '../../../../src/store/resp/reply.js';
 import type { Config } from '../../../../src/store/settings/load.js';
 import { SnapshotWriter } from '../../../../src/store/storage/rdb/snapshot-writer.js';

@@ -4,11 +4,8 @@ import { rmSync } from 'node:fs';
 import { afterAll, expect, test } from 'vitest';
 import { Keyspace } from '../../../../src/store/keyspace/keyspace.js';
 import { type Platform, systemPlatform } from '../../../../src/store/platform/platform.js';
-import {
-  openValueFile,
-  withValueFile,
-} from '../../../../src/store/replica/boot/open-value-file.js';
 import { estimateDiskCapacity } from '../../../../src/store/replica/capacity.js';
+import { openValueFile, withValueFile } from '../../../../src/store/replica/open-value-file.js';
 import { loadConfig } from '../../../../src/store/settings/load.js';
 import { temporaryDirectory } from '../../../harness/temporary-directory.js';
 

@@ -1,6 +1,6 @@
 // Refuses local reads while this node's data is older than `read_max_staleness`.
 
-import type { Staleness } from '../../../replica/staleness.js';
+import type { Staleness } from '../../../replica/reads/staleness.js';
 import type { ErrorReply } from '../../../resp/reply.js';
 import type { Server } from '../../server.js';
 import type { Session } from '../session.js';

@@ -10,7 +10,7 @@
 // - A ReadTicket requested after the read arrived has been confirmed.
 // - A write from the same pass is about to be applied, which acts as a read barrier.
 //
-// Short reads at the front also run speculatively while their ticket is pending (replica/reads.ts).
+// Short reads at the front also run speculatively while their ticket is pending (replica/reads/reads.ts).
 // Those replies are used only if the group confirms them and no slot was answered meanwhile, so a
 // client never sees the state go backwards.
 

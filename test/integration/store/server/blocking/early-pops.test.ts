@@ -1,8 +1,8 @@
 // Pops that are proposed behind a pending push, and share its commit.
 
 import { afterEach, beforeEach, expect, onTestFinished, test, vi } from 'vitest';
+import { luaOf } from '../../../../../src/store/offline/directory-data.js';
 import { systemPlatform } from '../../../../../src/store/platform/platform.js';
-import { luaOf } from '../../../../../src/store/replica/boot/own-data.js';
 import { CLUSTER_DOWN, UNKNOWN_OUTCOME } from '../../../../../src/store/replica/errors.js';
 import { RawClient, resp } from '../../../../harness/raw-client.js';
 import { until } from '../../../../harness/waiting.js';

@@ -5,7 +5,7 @@ import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { beforeEach, describe, expect, it } from 'vitest';
 import { WORK_PER_MS } from '../../../../../src/store/keyspace/work.js';
-import { ImportedLibraries } from '../../../../../src/store/replica/boot/imported-libraries.js';
+import { ImportedLibraries } from '../../../../../src/store/offline/imported-libraries.js';
 import { ErrorReply, OK, type Reply } from '../../../../../src/store/resp/reply.js';
 import { dumpLibraries } from '../../../../../src/store/storage/rdb/dump.js';
 import { LoneMachine } from '../../../../harness/lone-machine.js';

@@ -1,8 +1,8 @@
 // With default settings, a pop whose reply is never sent is undone, and no other pop is.
 
 import { afterEach, beforeEach, describe, expect, onTestFinished, test } from 'vitest';
+import { luaOf } from '../../../../../../src/store/offline/directory-data.js';
 import { systemPlatform } from '../../../../../../src/store/platform/platform.js';
-import { luaOf } from '../../../../../../src/store/replica/boot/own-data.js';
 import { WATCH_MS } from '../../../../../../src/store/server/connection/pops/reply-delivery.js';
 import { RawClient, resp } from '../../../../../harness/raw-client.js';
 import { ask } from '../../../../../harness/resp-client.js';

@@ -1,0 +1,279 @@
+// Implements Group (group.ts) for the server: accepts or refuses reads and writes, and reports the
+// group's status.
+
+import {
+  CONDITION,
+  type ConditionSet,
+  hasAny,
+  REFUSES_DATA,
+  REFUSES_READ_INDEX,
+  REFUSES_WRITES,
+} from '../../base/protocol/conditions.js';
+import type { Machine } from '../machine/machine.js';
+import { waitUntil } from '../platform/wait-until.js';
+import type { RaftStatus } from '../raft/types.js';
+import { DISK_FULL, REMOVED, refusalFor, TOO_STALE } from '../replica/errors.js';
+import type {
+  EntryPolicy,
+  Group,
+  GroupServices,
+  GroupStatus,
+  Latencies,
+  MembershipStatus,
+  PendingRead,
+  PendingWrite,
+  PersistenceStatus,
+  Reports,
+  WriteSource,
+} from '../replica/group.js';
+import type { Reads } from '../replica/reads/reads.js';
+import type { Replica } from '../replica/replica.js';
+import type { WritePath } from '../replica/writes/write-path.js';
+import type { ErrorReply } from '../resp/reply.js';
+import { WAITING_BYTES_MAX } from '../supervision/health/own-conditions.js';
+import type { Members } from '../supervision/membership/members.js';
+import type { GroupParts } from './assemble.js';
+import { TICKS_PER_HEARTBEAT } from './boot/start-core.js';
+
+/** During shutdown, stop waiting for pending writes after this long without a leader. */
+const LEADERLESS_DRAIN_MS = 500;
+
+export class ServerPort implements Group {
+  readonly machine: Machine;
+  readonly entries: EntryPolicy;
+  readonly services: GroupServices;
+  readonly reports: Reports;
+  readonly capacities: Group['capacities'];
+  readonly #parts: GroupParts;
+  readonly #replica: Replica;
+  readonly #writes: WritePath;
+  readonly #reads: Reads;
+  readonly #members: Members;
+
+  constructor(parts: GroupParts) {
+    this.machine = parts.machine;
+    this.entries = parts.writes;
+    this.services = {
+      snapshots: parts.own,
+      copies: parts.copies,
+      subscribers: parts.subscribers,
+      administer: (words) => parts.administration.run(words),
+      whenCurrent: (run) => {
+        parts.reads.onCurrent = run;
+      },
+    };
+    this.reports = parts.administration.reports;
+    this.capacities = parts.capacities;
+    this.#parts = parts;
+    this.#replica = parts.replica;
+    this.#writes = parts.writes;
+    this.#reads = parts.reads;
+    this.#members = parts.members;
+  }
+
+  now(): number {
+    return this.#parts.time.now();
+  }
+
+  safeExpiryTime(now: number): number {
+    const { core } = this.#parts;
+    const { appliedIndex } = this.machine;
+    if (!core.isAlone) return 0;
+    if (core.lastIndex === appliedIndex) return now;
+    // A pending write runs at its entry's timestamp, and may extend a key's TTL.
+    const next = core.tailFrom(appliedIndex + 1).find(({ kind }) => kind === 'batch');
+    return next?.body.record.time ?? now;
+  }
+
+  get appliedIndex(): number {
+    return this.machine.appliedIndex;
+  }
+
+  get growthRefusal(): ErrorReply | null {
+    return this.#parts.diskMonitor.groupFull ? DISK_FULL : null;
+  }
+
+  get isDiskLow(): boolean {
+    return this.#parts.diskMonitor.groupLow;
+  }
+
+  get leads(): boolean {
+    return this.#parts.core.role === 'leader';
+  }
+
+  get confirmedAt(): number {
+    return this.#replica.quorumContact.confirmedAt;
+  }
+
+  get isInContact(): boolean {
+    const { leader, isAlone } = this.#parts.core;
+    return leader !== '' && (isAlone || this.#replica.silentTicks < 1.5 * TICKS_PER_HEARTBEAT);
+  }
+
+  get isQuorumElecting(): boolean {
+    return this.#parts.health.isQuorumElecting;
+  }
+
+  get removed(): boolean {
+    return this.#members.gone;
+  }
+
+  get leaderId(): string {
+    return this.#parts.core.leader;
+  }
+
+  get canReadNow(): boolean {
+    if (!this.#reads.isCurrent || this.#members.gone) return false;
+    this.#replica.updateLeaseClock();
+    return this.#parts.core.canReadNow;
+  }
+
+  get staleRefusal(): Group['staleRefusal'] {
+    const { staleness } = this.#parts;
+    if (staleness.limitMs === 0 || this.canReadNow) return null;
+    if (this.#members.gone) return REMOVED;
+    const verdict = staleness.verdict();
+    if (verdict === 'fresh') return null;
+    return verdict === 'unknown' ? 'waits' : TOO_STALE;
+  }
+
+  get conditions(): ConditionSet {
+    const { own } = this.#parts.health;
+    // A value can be dropped in the middle of an entry, and a queued read may run right after it.
+    return this.machine.keyspace.externalValues.dropped > 0
+      ? own | CONDITION['values-dropped']
+      : own;
+  }
+
+  get quarantine(): ErrorReply | null {
+    return refusalFor(this.conditions & REFUSES_DATA);
+  }
+
+  get valueFileBytes(): number {
+    return this.#parts.values.fileBytes;
+  }
+
+  get waitingBytes(): number {
+    return this.#writes.proposals.bytes;
+  }
+
+  write(write: PendingWrite): void {
+    this.#replica.schedule();
+    this.#writes.add(write);
+    if (this.waitingBytes > WAITING_BYTES_MAX) this.#parts.health.refresh();
+  }
+
+  abandonWrites(sources: ReadonlySet<WriteSource>): void {
+    this.#writes.proposals.abandonFrom(sources);
+  }
+
+  read(read: PendingRead): void {
+    // A leader without a directory has no successor, so its memory may hold the only copy.
+    const excused = this.leads ? CONDITION['directory-deleted'] : 0;
+    const refusal = refusalFor(this.conditions & REFUSES_READ_INDEX & ~excused);
+    if (refusal !== null) {
+      this.#parts.clock.endOfTurn(() => {
+        read.onFailed(refusal);
+        this.#parts.onTurnEnd();
+      });
+      return;
+    }
+    this.#replica.schedule();
+    this.#reads.add(read);
+  }
+
+  refusal(): ErrorReply | null {
+    return refusalFor(this.conditions & REFUSES_WRITES);
+  }
+
+  status(): GroupStatus {
+    this.#replica.updateLeaseClock();
+    const { core, nodeId, respAddress, links, members } = this.#parts;
+    const { diskMonitor, space, integrity, health, applicants } = this.#parts;
+    const status = core.status();
+    const { term, leader, commitIndex, appliedIndex, lastIndex, firstIndex, lease } = status;
+    return {
+      enabled: this.#parts.raftEnabled,
+      nodeId,
+      role: roleName(status),
+      leaderId: leader,
+      leaderAddress:
+        leader === nodeId ? respAddress : (links.identityOf(leader)?.respAddress ?? ''),
+      term,
+      commitIndex,
+      appliedIndex,
+      lastIndex,
+      firstIndex,
+      lease,
+      behind: hasAny(health.own, CONDITION.behind),
+      withdrawn: health.isWithdrawn(nodeId),
+      voters: status.membership.voters.length,
+      peers: members.list().filter(({ id }) => id !== nodeId),
+      forwarded: this.#writes.forwarded,
+      elections: this.#replica.elections,
+      peerRefusals: links.refusals.counts,
+      applicants: applicants.waiting,
+      refusedBy: members.refusedBy,
+      integrity: integrity.status(),
+      disk: diskMonitor.status(space.freeBytes),
+      links: {
+        unreachable: links.unreachable,
+        faults: links.faults,
+        certificateExpiry: this.#parts.net.certificateExpiry,
+      },
+    };
+  }
+
+  latencies(): Latencies {
+    return { fsync: this.#parts.store.fsyncMicros, ...this.#writes.timer.summary() };
+  }
+
+  membership(): MembershipStatus {
+    return this.#members.status();
+  }
+
+  get clusterId(): string {
+    return this.#members.clusterId;
+  }
+
+  hasMemberWithKey(key: string): boolean {
+    return this.#members.hasMemberWithKey(key);
+  }
+
+  peerRuns(): ReadonlyMap<string, string> {
+    return this.#members.peerRuns();
+  }
+
+  persistence(): PersistenceStatus {
+    return this.#parts.own.status();
+  }
+
+  /**
+   * Refuses new work from now on. Resolves when the writes that were accepted are answered, at the
+   * latest after `limitMs`, or earlier if there is no leader any more.
+   */
+  async drain(limitMs: number): Promise<void> {
+    this.#parts.health.declare(CONDITION.stopping, true);
+    const { clock, core } = this.#parts;
+    let ledAt = clock.monotonic();
+    await waitUntil(clock, limitMs, () => {
+      const now = clock.monotonic();
+      if (core.leader !== '') ledAt = now;
+      return this.waitingBytes === 0 || now - ledAt > LEADERLESS_DRAIN_MS;
+    });
+    this.abandon();
+  }
+
+  /** Refuses new writes, and fails pending writes with an unknown outcome. */
+  abandon(): void {
+    this.#parts.health.declare(CONDITION.stopping, true);
+    this.#writes.proposals.failAll();
+    this.#parts.onTurnEnd();
+  }
+}
+
+function roleName({ id, role, membership }: RaftStatus): GroupStatus['role'] {
+  if (membership.learners.includes(id)) return 'Learner';
+  if (role === 'leader') return 'Leader';
+  return role === 'follower' ? 'Follower' : 'Candidate';
+}
