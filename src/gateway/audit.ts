@@ -10,7 +10,7 @@ import { formatId, type StreamId } from '../store/keyspace/stream-id.js';
 import { AUDIT_DATABASE, type AuditEntry, auditCommand } from '../store/machine/audit-log.js';
 import { ErrorReply, SimpleString } from '../store/resp/reply.js';
 import { utf8Bytes } from '../store/server/inspect/byte-text.js';
-import type { Server } from '../store/server/server.js';
+import type { ActionListener, Server } from '../store/server/server.js';
 import type { ReloadReport } from '../store/settings/reload.js';
 import { nameOf } from './access/roles.js';
 import type { AuditAction } from './api-types.js';
@@ -29,11 +29,13 @@ export class Audit {
     this.#servesHttp = servesHttp;
     this.#server = server;
     this.#logger = logger;
-    server.onAction = ({ user, remote }, args, reply) => {
-      const [action, result] = [args.join(' '), replyText(reply)].map(fromUtf8) as [string, string];
-      this.note({ user: nameOf(user), from: remote, action, result });
-    };
   }
+
+  /** Records an administrative command of a Redis client. */
+  readonly noteCommand: ActionListener = ({ user, remote }, args, reply) => {
+    const [action, result] = [args.join(' '), replyText(reply)].map(fromUtf8) as [string, string];
+    this.note({ user: nameOf(user), from: remote, action, result });
+  };
 
   /** Logs an action locally, and replicates it. */
   note({ user, from, action, result }: Actor & Pick<AuditAction, 'action' | 'result'>): void {

@@ -99,7 +99,7 @@ export const POP_MUTANTS: readonly Mutant[] = [
   {
     name: 'stop-closes-a-connection-in-doubt',
     file: 'store/server/connection/session.ts',
-    from: ' || this.repliesInDoubt > 0',
+    from: ' || this.lifecycle.isInDoubt',
     to: '',
     profile: 'pop-rules',
   },

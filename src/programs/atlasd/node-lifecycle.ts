@@ -38,7 +38,6 @@ import { buildUsers, ConfiguredUsers } from '../../store/server/acl/configured-u
 import { KnownUsers } from '../../store/server/acl/known-users.js';
 import { followUsers } from '../../store/server/acl/user-connections.js';
 import type { ScheduledBackups } from '../../store/server/backups/scheduled-backups.js';
-import { BlockedClients } from '../../store/server/blocking/blocked-clients.js';
 import { allCommands } from '../../store/server/commands/registry.js';
 import { ClientTls } from '../../store/server/configuration/client-tls.js';
 import {
@@ -49,28 +48,24 @@ import {
 import { ConnectionHold } from '../../store/server/configuration/connection-hold.js';
 import { followSharedSettings } from '../../store/server/configuration/shared-settings.js';
 import { limitStaleness } from '../../store/server/connection/dispatch/local-reads.js';
+import type { ClientFeatures } from '../../store/server/connection/features.js';
 import { listenOnAll } from '../../store/server/connection/io/listener.js';
 import { MovedConnection } from '../../store/server/connection/io/moved-connection.js';
 import { Dismissal } from '../../store/server/connection/lifecycle/dismissal.js';
-import { HandoverHold } from '../../store/server/connection/lifecycle/handover-hold.js';
 import { drainClients } from '../../store/server/connection/lifecycle/quiesce.js';
 import { PopSettler } from '../../store/server/connection/pops/pop-settler.js';
-import { UnsentPops } from '../../store/server/connection/pops/unsent-pops.js';
-import { RespServer } from '../../store/server/connection/resp-server.js';
+import { RespServer, type RespServerOptions } from '../../store/server/connection/resp-server.js';
 import { MemoryPolicy } from '../../store/server/eviction/memory-policy.js';
 import { MemoryWarnings } from '../../store/server/eviction/memory-warnings.js';
 import { SHUTDOWN_GATE } from '../../store/server/gates.js';
 import { KeyAdoption } from '../../store/server/key-adoption.js';
 import { Instruments } from '../../store/server/monitoring/instruments.js';
 import { FailoverNotifications } from '../../store/server/pubsub/failover-notifications.js';
-import { KeyspaceNotifications } from '../../store/server/pubsub/keyspace-notifications.js';
 import { MaintenanceNotifications } from '../../store/server/pubsub/maintenance-notifications.js';
-import { PubSub } from '../../store/server/pubsub/pubsub.js';
 import { followReplicas } from '../../store/server/replication/min-replicas.js';
 import { observeScriptCalls } from '../../store/server/script-stats.js';
 import { Settings } from '../../store/server/settings/settings.js';
 import { Shards } from '../../store/server/sharding/shards.js';
-import { Tracking } from '../../store/server/tracking/tracking.js';
 import { type AtlasValues, atlasSettings } from '../../store/settings/atlas-settings.js';
 import { checkElectionTimeout } from '../../store/settings/check.js';
 import { hasPlainPort, httpUrlOf, tlsFilesOf, usesTls } from '../../store/settings/client-ports.js';
@@ -144,12 +139,10 @@ export class NodeLifecycle {
   #metricsListener: HttpListener | null = null;
   #metrics: Metrics | null = null;
   #memoryPolicy: MemoryPolicy | null = null;
-  #blockedClients: BlockedClients | null = null;
+  #features: ClientFeatures | null = null;
   #popSettler: PopSettler | null = null;
-  #unsentPops: UnsentPops | null = null;
   #failoverNotifications: FailoverNotifications | null = null;
   #maintenance: MaintenanceNotifications | null = null;
-  #handoverHold: HandoverHold | null = null;
   #dismissal: Dismissal | null = null;
   #shards: Shards | null = null;
   #tickTimer: Timer | null = null;
@@ -181,23 +174,23 @@ export class NodeLifecycle {
       checkPorts: () => this.#checkGatewayPort(),
       onTurnStart: () => {
         this.#server?.beginGroupTurn();
-        this.#blockedClients?.serveEarly();
+        this.#features?.blocked.serveEarly();
       },
       onTurnEnd: () => {
         this.#memoryPolicy?.check();
-        this.#blockedClients?.serve();
+        this.#features?.blocked.serve();
         this.#server?.topology.endTurn();
         this.#dismissal?.endTurn();
         this.#server?.endGroupTurn();
         this.#popSettler?.endTurn();
-        this.#unsentPops?.endTurn();
+        this.#features?.unsentPops.endTurn();
       },
       onGap: () => this.#server?.noteGap(),
       isProtectedMode: () => this.values.protectedMode || this.#keepsRaftPortProtected,
       acceptedConnections: () => this.#server?.stats.connectionsReceived ?? 0,
       onReturn: (absentMs) => {
         this.#server?.noteReturn(absentMs);
-        this.#blockedClients?.cancelOverdue();
+        this.#features?.blocked.cancelOverdue();
       },
     });
   }
@@ -271,10 +264,8 @@ export class NodeLifecycle {
   async #openLoadingServer(): Promise<void> {
     const { config, platform, logger } = this.#options;
     const { clock, disk, net } = platform;
-    const loadingServer = this.#createBareServer(
-      loadingGroup(config.raftNodeId, allCommands, clock),
-      '',
-    );
+    const group = loadingGroup(config.raftNodeId, allCommands, clock);
+    const loadingServer = new RespServer(this.#serverOptions(group, ''));
     loadingServer.readiness.loading = true;
     loadingServer.readiness.opening = true;
     loadingServer.readiness.waitsForSpace = () => this.#member.spaceWait.isWaiting;
@@ -449,7 +440,7 @@ export class NodeLifecycle {
     this.#shards?.stop();
     // Keep the ports open during the transfer: clients are still told that this node is the master.
     await this.#member.giveUpLeadership(this.values.raftElectionTimeout);
-    await this.#handoverHold?.released();
+    await this.#features?.handover.released();
     const { clusterEnabled } = this.#options.config;
     // Cluster clients reconnect to be redirected, so notify them before the ports close.
     if (clusterEnabled) await this.#maintenance?.moveClients();
@@ -466,7 +457,7 @@ export class NodeLifecycle {
     if (!isBehindBalancer) closePorts();
     if (!clusterEnabled) await this.#maintenance?.moveClients();
     await Promise.all([this.#drain(), this.#backups?.stop()]);
-    await this.#unsentPops?.finish();
+    await this.#features?.unsentPops.finish();
     await this.#popSettler?.finish();
     if (isBehindBalancer) closePorts();
     this.#loadingServer?.close();
@@ -501,7 +492,7 @@ export class NodeLifecycle {
   async #close(): Promise<void> {
     this.#tickTimer?.cancel();
     this.#popSettler?.stop();
-    this.#unsentPops?.stop();
+    this.#features?.unsentPops.stop();
     await this.#metricsListener?.close();
     await this.#member.close();
   }
@@ -515,7 +506,7 @@ export class NodeLifecycle {
     );
   }
 
-  #createBareServer(group: Group, replicationId: string): RespServer {
+  #serverOptions(group: Group, replicationId: string): RespServerOptions {
     const { config, platform, version, logger, shutdown } = this.#options;
     const { clock, entropy, process } = platform;
     const { configFile } = config;
@@ -529,7 +520,7 @@ export class NodeLifecycle {
     const instruments = new Instruments(settings, process, identity);
     instruments.configStatus = () => this.#configStatus();
     instruments.discoveryIdentity = () => identityOf(this.#member, config);
-    return new RespServer({
+    return {
       clock,
       group,
       settings,
@@ -540,35 +531,40 @@ export class NodeLifecycle {
       warn: (message) => logger.child('server').warn(message),
       onClientTurn: () => this.#memoryPolicy?.checkGarbage(),
       onGateLifted: () => this.parts?.replica.schedule(),
-    });
+    };
   }
 
   #createFullServer(group: Group): RespServer {
     const { config, platform, logger } = this.#options;
     const { entropy } = platform;
-    const { known, store, replica, core } = this.#member.parts!;
-    const server = this.#createBareServer(group, sha1Hex(known.map(({ id }) => id).join(',')));
-    const { settings } = server;
-    new KeyspaceNotifications(server, new PubSub(server));
-    const memoryPolicy = new MemoryPolicy(server, new Rng(entropy.seed48()));
-    this.#memoryPolicy = memoryPolicy;
     const parts = this.#member.parts!;
-    this.#unsentPops = new UnsentPops(server, parts.writes.absence);
-    const { returns } = this.#unsentPops;
-    this.#blockedClients = new BlockedClients(server, new Rng(entropy.seed48()), returns);
+    const { known, store, replica, core } = parts;
+    const options = this.#serverOptions(group, sha1Hex(known.map(({ id }) => id).join(',')));
+    const evictionRng = new Rng(entropy.seed48());
+    const server = new RespServer({
+      ...options,
+      features: {
+        absence: parts.writes.absence,
+        awaitWrites: (ms) => this.#member.awaitAcceptedWrites(ms),
+        fairnessSeed: entropy.seed48(),
+      },
+      onAction: (...action) => this.audit?.noteCommand(...action),
+    });
+    const { settings } = server;
+    this.#features = server.features!;
+    const memoryPolicy = new MemoryPolicy(server, evictionRng);
+    this.#memoryPolicy = memoryPolicy;
     const hasFailed = (origin: string): boolean => hasOriginFailed(parts, origin);
     this.#popSettler = new PopSettler({ server, writes: parts.writes, hasFailed });
-    new Tracking(server);
     followUsers(server);
     limitStaleness(server, this.#member.parts!.staleness);
     this.#configuredUsers.guard(server);
     observeScriptCalls(server, server.executor.scriptActions);
     followReplicas(server);
     this.#failoverNotifications = new FailoverNotifications(server);
-    this.#dismissal = new Dismissal(server, this.#blockedClients);
-    this.#handoverHold = new HandoverHold(server, (ms) => this.#member.awaitAcceptedWrites(ms));
-    parts.leadership.clientHold = this.#handoverHold;
-    this.#maintenance = new MaintenanceNotifications(server);
+    this.#dismissal = new Dismissal(server, this.#features.blocked);
+    parts.leadership.clientHold = this.#features.handover;
+    this.#maintenance = MaintenanceNotifications.of(server);
     this.#shards = new Shards({
       server,
       entropy,
@@ -607,9 +603,9 @@ export class NodeLifecycle {
       keyAdoption.poll();
       this.#memoryPolicy!.tick();
       memoryWarnings.tick();
-      this.#blockedClients!.tick();
+      this.#features!.blocked.tick();
       this.#popSettler!.tick();
-      this.#unsentPops!.returns.retryRefused();
+      this.#features!.unsentPops.returns.retryRefused();
       this.#failoverNotifications!.poll();
       this.#configuredSettings.poll(server);
       this.#configuredUsers.poll(server);

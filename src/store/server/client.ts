@@ -5,21 +5,14 @@ import type { User } from '../machine/acl/users.js';
 import type { ReadObserver } from '../machine/machine.js';
 import type { Reply } from '../resp/reply.js';
 import type { SharedPush } from '../resp/shared-push.js';
-
-/** Channels, patterns and shard channels subscribed to. */
-export interface SubscriptionCounts {
-  readonly channels: number;
-  readonly patterns: number;
-  readonly shardChannels: number;
-}
-
-/** The shard when a client sent READONLY. A Cluster client may never learn of later changes. */
-export interface ShardAtReadOnly {
-  /** Monotonic ms. */
-  readonly at: number;
-  readonly leaderId: string;
-  readonly peerRuns: ReadonlyMap<string, string>;
-}
+import type {
+  Activity,
+  ClientAuth,
+  ClientMetadata,
+  ClientSubscriptions,
+  ReadMode,
+  ReplyMode,
+} from './client-state.js';
 
 /** A client's CLIENT TRACKING options and state. */
 export interface TrackingState {
@@ -32,9 +25,11 @@ export interface TrackingState {
   /** ID of the client that receives the invalidations; 0 for this client. */
   readonly redirect: number;
   /** True if the redirect target has disconnected. */
-  redirectBroken: boolean;
+  readonly redirectBroken: boolean;
   /** CLIENT CACHING was given for the next command. */
-  caching: boolean;
+  readonly caching: boolean;
+  /** CLIENT CACHING. */
+  markNextCommand(): void;
   /** Call at the start of each command. Returns the observer for its reads, if they are tracked. */
   observerFor(command: string): ReadObserver | null;
 }
@@ -51,10 +46,15 @@ export interface ClientMulti {
   readonly queuedCommands: number;
   readonly queuedBytes: number;
   readonly watchedKeys: number;
+  /** Runs a queued server command, with `Client.inExec` set. */
+  runInExec<T>(run: () => T): T;
   /** Discards the transaction and unwatches all keys. */
   discard(): void;
   unwatch(): void;
 }
+
+/** Ends a blocking command early: as its timeout would, or with an error. */
+export type Unblock = (how: 'timeout' | 'error') => void;
 
 export interface Client {
   /** True if the client has closed or half-closed the connection. */
@@ -67,60 +67,38 @@ export interface Client {
   readonly isInProcess?: boolean;
   /** ms since 1970. */
   readonly connectedAt: number;
-  lastActiveAt: number;
-  /** Total bytes read from the connection. */
-  readonly receivedBytes: number;
+  readonly auth: Readonly<ClientAuth>;
+  readonly metadata: Readonly<ClientMetadata>;
+  readonly readMode: Readonly<ReadMode>;
+  readonly replyMode: Readonly<ReplyMode>;
+  readonly activity: Readonly<Activity>;
+  readonly subscriptions: Readonly<ClientSubscriptions>;
+  readonly multi: ClientMulti;
+  readonly user: User;
+  readonly db: number;
+  select(db: number): void;
   /** Total bytes written to the connection. */
   readonly sentBytes: number;
-  name: string;
-  libName: string;
-  libVersion: string;
-  db: number;
-  /** Protocol version of replies. */
-  protocol: 2 | 3;
-  user: User;
-  /** True if the client has logged in or needs no password. */
-  authenticated: boolean;
-  /** SHA-256 of the password it gave; empty for none. */
-  givenHash: string;
-  /** Lower-case name of the last command (`client|list`). */
-  lastCommand: string;
-  noEvict: boolean;
-  noTouch: boolean;
-  /** Set by CLIENT CAPA REDIRECT. */
-  followsRedirects: boolean;
-  readOnlyMode: boolean;
-  /** Null without READONLY, or after READWRITE. */
-  shardAtReadOnly: ShardAtReadOnly | null;
-  /** True once the client has used a key or published a message. */
-  hasSentRoutedCommand: boolean;
-  replyMode: 'on' | 'off' | 'skip';
   /** True in MONITOR mode. */
-  monitoring: boolean;
-  commandsProcessed: number;
-  /** Exponential moving average of the time spent per command or large reply. */
-  meanMicros: number;
+  readonly monitoring: boolean;
   /** In a transaction: between MULTI and EXEC, or in EXEC. */
   readonly inMulti: boolean;
   /** True while EXEC runs commands, which then must not defer their replies. */
-  inExec: boolean;
-  readonly multi: ClientMulti;
+  readonly inExec: boolean;
   /** Null unless CLIENT TRACKING is on. */
-  tracking: TrackingState | null;
-  /** Maintained by PubSub. */
-  readonly subscriptions: { -readonly [K in keyof SubscriptionCounts]: SubscriptionCounts[K] };
+  readonly tracking: TrackingState | null;
+  /** For tracking/tracking.ts. The connection holds its tracker to spare each command a lookup. */
+  attachTracker(tracker: TrackingState | null): void;
   /** True if the client has any subscription. */
   readonly subscribed: boolean;
   /** Waits in a blocking command, or for the end of CLIENT PAUSE. */
   readonly blocked: boolean;
-  /** Log index of this client's last write, for WAIT; 0 if there is none. */
-  lastWriteIndex: number;
   /** Bytes received and not yet decoded; bytes of replies not yet taken by the kernel. */
   readonly inputBytes: number;
   readonly outputBytes: number;
-  /** Other memory charged to this client, such as its subscription names. */
-  featureBytes: number;
-  /** Total memory in bytes: input, output, queued and pending commands, and `featureBytes`. */
+  /** Counts memory that a feature holds for this client, or releases it if `bytes` is negative. */
+  chargeMemory(bytes: number): void;
+  /** Total memory in bytes: input, output, queued and pending commands, and what is charged. */
   readonly memory: number;
   /**
    * Supplies the reply of the command that returned DEFERRED. `micros` is the run time to report in
@@ -138,17 +116,18 @@ export interface Client {
   holdReads(): () => void;
   /** Sends nothing, and takes no commands, until the returned function is called. */
   withholdOutput(): () => void;
-  /**
-   * CLIENT UNBLOCK: ends a blocking command as its timeout would, or with an error. Set by a
-   * command that answers later and can be ended early; `resolve` resets it.
-   */
-  onUnblock: ((how: 'timeout' | 'error') => void) | null;
+  /** Lets CLIENT UNBLOCK end the current command, until `resolve` is called. */
+  allowUnblock(end: Unblock): void;
+  /** Returns false if the client is not in a command that allows it. */
+  unblock(how: 'timeout' | 'error'): boolean;
   /** True for a Redis replica (SYNC or PSYNC). */
-  isReplica: boolean;
+  readonly isReplica: boolean;
+  /** The connection gets no more replies, and is not closed to free memory. */
+  becomeReplica(): void;
   /** Sends raw bytes. */
   sendBytes(parts: readonly Buffer[]): void;
   /** Closes the connection after the current reply, as when a client kills itself. */
-  closesAfterReply: boolean;
+  closeAfterReply(): void;
   /** True during a planned handover that the client may leave (lifecycle/handover-hold.ts). */
   readonly isHeld: boolean;
   /** Closes the connection after a reply, once all commands are answered and no WATCH is open. */

@@ -2,6 +2,7 @@
 // one never opens another. A connection that a gate releases passes all gates again.
 
 import type { Clock, Timer } from '../../platform/time/clock.js';
+import type { Activity, ClientMetadata } from './client-state.js';
 import { SAMPLE_INTERVAL_MS } from './monitoring/instruments.js';
 
 export type GateName =
@@ -33,9 +34,8 @@ export interface GatedClient {
   /** True if the command belongs to a pipeline or MULTI that has already begun. */
   readonly continuesPipeline: boolean;
   readonly isWatching: boolean;
-  readonly lastCommand: string;
-  readonly name: string;
-  readonly libName: string;
+  readonly activity: Readonly<Activity>;
+  readonly metadata: Readonly<ClientMetadata>;
   readonly isInProcess: boolean;
 }
 

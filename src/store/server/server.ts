@@ -1,12 +1,12 @@
-// The state shared by all client connections, implemented by connection/resp-server.ts. Features
-// register here, so that connection/ does not depend on them.
+// The state shared by all client connections, implemented by connection/resp-server.ts. Commands and
+// features see only this interface, so they do not depend on connection/.
 
 import type { Clock } from '../../platform/time/clock.js';
 import type { Catalogue } from '../commands/catalogue.js';
-import type { Command } from '../commands/spec.js';
 import type { Group } from '../replica/group.js';
 import type { ErrorReply, Reply } from '../resp/reply.js';
-import type { Client, SubscriptionCounts } from './client.js';
+import type { Client } from './client.js';
+import type { SubscriptionCounts } from './client-state.js';
 import type { Gates } from './gates.js';
 import type { BalancerChecks } from './health/balancer-checks.js';
 import type { Readiness } from './health/readiness.js';
@@ -70,6 +70,13 @@ export interface Replication {
   readonly replicas: readonly ReplicaStatus[];
 }
 
+/** Called when an administrative command is answered, with its arguments without secrets. */
+export type ActionListener = (
+  client: Pick<Client, 'user' | 'remote'>,
+  args: readonly string[],
+  reply: Reply,
+) => void;
+
 export interface Server {
   readonly clock: Clock;
   readonly group: Group;
@@ -84,14 +91,14 @@ export interface Server {
   readonly topology: Topology;
   readonly masterNames: MasterNames;
   /** Numbers of channels and patterns with local subscribers, for INFO. */
-  subscriptions: SubscriptionCounts;
-  tracking: TrackingCounts;
+  readonly subscriptions: SubscriptionCounts;
+  readonly tracking: TrackingCounts;
   /** Null without backup_to. */
   backups: BackupStatus | null;
   /** Null while the command stream is not being recorded. */
   replication: Replication | null;
   /** Numbers of keys with blocked clients, and of those with blocked consumer groups. */
-  waits: { readonly keys: number; readonly groupKeys: number };
+  readonly waits: { readonly keys: number; readonly groupKeys: number };
   /** By client id, in order of connection. */
   readonly clients: Map<number, Client>;
   readonly stats: ServerStats;
@@ -105,25 +112,11 @@ export interface Server {
   redirects: boolean;
   /** The local client whose write is being applied, if any. */
   writer: Client | null;
-  /** Called for each client command while MONITOR is active; otherwise null. */
-  onCommand: ((client: Client, args: readonly string[]) => void) | null;
+  readonly onAction: ActionListener;
   /**
-   * Called when an administrative command is answered, with its arguments without secrets; null
-   * while nobody listens.
+   * For features that are created on demand; connection/features.ts tells the others. `run` is
+   * called for each connection that ends, after it has left `clients`.
    */
-  onAction:
-    | ((client: Pick<Client, 'user' | 'remote'>, args: readonly string[], reply: Reply) => void)
-    | null;
-  /**
-   * Handles a blocking command, and answers it with `Client.resolve`. If null, commands never
-   * block.
-   */
-  onWait: ((client: Client, command: Command, args: readonly string[]) => void) | null;
-  pushes: PushListener | null;
-  awaited: AwaitedKeys | null;
-  /** If set, call it before a script, or a transaction with one, is given to the group. */
-  beforeScript: (() => void) | null;
-  /** `run` is called for each connection that ends, after it has left `clients`. */
   onClientClosed(run: (client: Client) => void): void;
   /**
    * Calls `run` when this node has skipped entries (snapshot, quarantine) or may stop receiving
@@ -135,26 +128,4 @@ export interface Server {
   flushOutputs(): void;
   /** Starts a graceful shutdown (SHUTDOWN, SIGTERM). */
   shutdown(options: { save: boolean }): void;
-}
-
-/** The keys whose elements belong to blocked clients (blocking/awaited-elements.ts). */
-export interface AwaitedKeys {
-  /** True if no client of any member is blocked in a pop. */
-  readonly isEmpty: boolean;
-  mayBeAwaited(db: number, key: string): boolean;
-  /** Resolves once no blocked client can get an element of these keys, or after a second. */
-  served(db: number, keys: readonly string[]): Promise<void>;
-  /** Answers another member's question about this node's waiters. */
-  report(question: string): string;
-}
-
-export type PushEnd = (isApplied: boolean) => void;
-
-/** Learns of pushes before they are applied (blocking/pending-pushes.ts). */
-export interface PushListener {
-  readonly isListening: boolean;
-  /** May return a function to call when the push is applied or has failed. */
-  add(pusher: Client, db: number, key: string, queue: string, count: number): PushEnd | null;
-  /** Call after the pushes of a write. Their pops then precede the client's next command. */
-  readonly serve: () => void;
 }

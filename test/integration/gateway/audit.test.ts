@@ -19,6 +19,7 @@ let redis: Redis;
 beforeEach(async () => {
   node = await startServer([], LuaInterpreter.of(readLuaBinary()));
   audit = new Audit(node.server, silentLogger, true);
+  node.actionListeners.push(audit.noteCommand);
   observeScriptCalls(node.server, node.server.executor.scriptActions);
   redis = new Redis(node.port, '127.0.0.1', { db: AUDIT_DATABASE });
 });

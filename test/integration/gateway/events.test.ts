@@ -24,7 +24,9 @@ beforeEach(() => {
   const fixture = makeServer([], { ...systemClock, monotonic: () => now, every });
   const { server } = fixture;
   group = fixture.group;
-  events = new Events(server, new Audit(server, silentLogger, true));
+  const audit = new Audit(server, silentLogger, true);
+  fixture.actionListeners.push(audit.noteCommand);
+  events = new Events(server, audit);
   close = () => {
     events.close();
     server.close();

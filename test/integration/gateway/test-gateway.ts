@@ -36,7 +36,9 @@ export interface TestGateway extends Pick<TestServer, 'group' | 'server'> {
 
 export async function startGateway(options: Partial<GatewayOptions> = {}): Promise<TestGateway> {
   const lua = LuaInterpreter.of(readLuaBinary());
-  const { group, server } = makeServer([], systemClock, lua);
+  const { group, server, actionListeners } = makeServer([], systemClock, lua);
+  const audit = new Audit(server, silentLogger, true);
+  actionListeners.push(audit.noteCommand);
   group.machine.users.level = FEATURE_LEVEL;
   const key = systemKeys.create();
   const listener = await openHttpApi(
@@ -45,7 +47,7 @@ export async function startGateway(options: Partial<GatewayOptions> = {}): Promi
       server,
       entropy: systemEntropy,
       logger: silentLogger,
-      audit: new Audit(server, silentLogger, true),
+      audit,
       tls: null,
       grpcAddr: '',
       reload: () => ({ changed: [], kept: [] }),

@@ -15,7 +15,8 @@ export function followUsers(server: Server): void {
     for (const client of [...clients.values()].filter(({ user }) => changed.has(user))) {
       if (!client.user.deleted && !hasLostChannel(client, server)) continue;
       // In a sharded cluster, a client that deletes its own user is still waiting for the reply.
-      if (client.blocked && client.lastCommand === 'acl|deluser') client.closesAfterReply = true;
+      const isDeleting = client.blocked && client.activity.lastCommand === 'acl|deluser';
+      if (isDeleting) client.closeAfterReply();
       else client.close('soon');
     }
   };

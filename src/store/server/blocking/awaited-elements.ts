@@ -5,7 +5,7 @@
 import { pause } from '../../../platform/time/deadline.js';
 import { typeName } from '../../keyspace/value.js';
 import { passReadBarrier } from '../read-barrier.js';
-import type { AwaitedKeys, Server } from '../server.js';
+import type { Server } from '../server.js';
 import type { WaitQueues } from './wait-queues.js';
 import type { WaitedKeys } from './waited-keys.js';
 
@@ -19,7 +19,7 @@ const POLL_MS = 2;
 
 const QUEUE_OF_TYPE: Readonly<Record<string, string>> = { list: 'list', zset: 'sorted set' };
 
-export class AwaitedElements implements AwaitedKeys {
+export class AwaitedElements {
   readonly #server: Server;
   readonly #queues: WaitQueues;
   readonly #waited: WaitedKeys;
@@ -30,6 +30,7 @@ export class AwaitedElements implements AwaitedKeys {
     this.#waited = waited;
   }
 
+  /** True if no client of any member is blocked in a pop. */
   get isEmpty(): boolean {
     return this.#waited.isEmpty && !this.#waited.hasRemote;
   }
@@ -48,6 +49,7 @@ export class AwaitedElements implements AwaitedKeys {
     return false;
   }
 
+  /** Resolves once no blocked client can get an element of these keys, or after a second. */
   async served(db: number, keys: readonly string[]): Promise<void> {
     const { clock, group } = this.#server;
     const until = clock.monotonic() + WAIT_MS_MAX;
@@ -71,6 +73,7 @@ export class AwaitedElements implements AwaitedKeys {
     return !isComplete || answers.some((answer) => answer !== NO_WAITERS);
   }
 
+  /** Answers another member's question about this node's waiters. */
   report(question: string): string {
     const [db, index, keys] = JSON.parse(question.slice(WAITERS_REPORT.length)) as [
       number,

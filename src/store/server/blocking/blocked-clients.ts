@@ -44,11 +44,12 @@ const UNKNOWN_POP = new ErrorReply(
 );
 
 export class BlockedClients {
+  readonly pushes: PendingPushes;
+  readonly awaited: AwaitedElements;
   readonly #server: Server;
   readonly #queues: WaitQueues;
   readonly #waiters = new Map<Client, KeyWaiter>();
   readonly #waited: WaitedKeys;
-  readonly #pushes: PendingPushes;
   readonly #pushers: HeldPushers;
   readonly #fairness: FairnessDelay;
   readonly #longWork: LongWork;
@@ -65,18 +66,21 @@ export class BlockedClients {
     this.#queues = new WaitQueues(machine, this.#waited, () => this.#changeCause);
     this.#pushers = new HeldPushers(returns);
     const serve = (): void => this.serveEarly();
-    this.#pushes = new PendingPushes(machine, this.#queues, this.#waited, this.#pushers, serve);
-    server.pushes = this.#pushes;
-    server.waits = this.#queues;
-    server.awaited = new AwaitedElements(server, this.#queues, this.#waited);
-    server.onWait = (client, command, args) => this.#blockClient(client, command, args);
+    this.pushes = new PendingPushes(machine, this.#queues, this.#waited, this.#pushers, serve);
+    this.awaited = new AwaitedElements(server, this.#queues, this.#waited);
     server.group.machine.on('remotePop', () => this.#fairness.noteContention());
     // Defer this until the current entry has been applied.
     server.group.machine.slots.onChange(() => server.clock.endOfTurn(() => this.#slotsChanged()));
-    server.onClientClosed((client) => {
-      const waiter = this.#waiters.get(client);
-      if (waiter !== undefined) this.#abandon(waiter);
-    });
+  }
+
+  get counts(): Server['waits'] {
+    return this.#queues;
+  }
+
+  /** Call when a connection has closed. */
+  forget(client: Client): void {
+    const waiter = this.#waiters.get(client);
+    if (waiter !== undefined) this.#abandon(waiter);
   }
 
   /** The client whose write is being applied, or the read hold of the current pop attempt. */
@@ -106,7 +110,7 @@ export class BlockedClients {
 
   /** Proposes the pops that pending pushes will serve. Call before the turn's writes are sent. */
   serveEarly(): void {
-    const { due } = this.#pushes;
+    const { due } = this.pushes;
     if (due.size === 0) return;
     // During a stall, the client may give up before its pop commits.
     if (this.#canWrite && this.#server.group.isInContact) {
@@ -117,7 +121,7 @@ export class BlockedClients {
 
   #serveQueueEarly(queue: WaitQueue): void {
     const { first } = queue;
-    const expected = this.#pushes.expectedBy(queue);
+    const expected = this.pushes.expectedBy(queue);
     if (first === null || expected === null) return;
     const supply = this.#availableElements(queue, first.waiter) ?? 0;
     if (supply instanceof ErrorReply) return;
@@ -259,11 +263,12 @@ export class BlockedClients {
 
   // One waiter, from its first attempt to its answer.
 
-  #blockClient(client: Client, command: Command, args: readonly string[]): void {
+  /** Handles a blocking command, and answers it with `Client.resolve`. */
+  block(client: Client, command: Command, args: readonly string[]): void {
     const wait = this.#waitOf(client, command, args);
     const waiter = new KeyWaiter(client, command, args, wait, this.#server.clock.monotonic());
     this.#waiters.set(client, waiter);
-    client.onUnblock = (how) => this.#interrupt(waiter, how === 'error' ? UNBLOCKED : NULL_ARRAY);
+    client.allowUnblock((how) => this.#interrupt(waiter, how === 'error' ? UNBLOCKED : NULL_ARRAY));
     this.#longWork.do(this.#queues.add(waiter), () => this.#initialCheck(waiter));
   }
 
@@ -275,7 +280,7 @@ export class BlockedClients {
   #initialCheck(waiter: KeyWaiter): void {
     if (waiter.state === 'ended') return;
     const { client, reads } = waiter;
-    if (this.#server.group.canReadNow || (reads && client.readOnlyMode)) {
+    if (this.#server.group.canReadNow || (reads && client.readMode.isLocal)) {
       this.#makeFirstAttempt(waiter, () => this.#keepWaiting(waiter));
     } else if (reads) {
       this.#checkAfterReadIndex(waiter);
@@ -316,7 +321,7 @@ export class BlockedClients {
       if (typeof supply !== 'number' || supply >= queue.size) return queue;
       // Earlier waiters are served first.
       if (supply > 0) waiter.missed.add(queue);
-      this.#pushes.recheck(queue);
+      this.pushes.recheck(queue);
       yield;
     }
     return null;
@@ -363,7 +368,7 @@ export class BlockedClients {
     queue.attempts--;
     // Remaining elements may serve the next waiter.
     this.#queues.touch(queue);
-    this.#pushes.recheck(queue);
+    this.pushes.recheck(queue);
     // Follow-up pops must be able to extend the hold first.
     if (hold !== null) this.#server.clock.soon(() => hold.popEnded());
     if (waiter.state === 'ended') {
@@ -371,7 +376,7 @@ export class BlockedClients {
       return;
     }
     assert(waiter.pop === pop, 'a result belongs to the pending pop');
-    if (applied) waiter.client.lastWriteIndex = this.#server.group.appliedIndex;
+    if (applied) waiter.client.activity.noteWrite(this.#server.group.appliedIndex);
     if (this.#staysBlocked(waiter, queue, reply, applied)) this.#keepWaiting(waiter);
     else this.#answer(waiter, reply);
   }

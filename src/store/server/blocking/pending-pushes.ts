@@ -4,7 +4,6 @@
 
 import type { Machine } from '../../machine/machine.js';
 import type { Client } from '../client.js';
-import type { PushEnd, PushListener } from '../server.js';
 import type { HeldPushers } from './held-pushers.js';
 import type { WaitQueues } from './wait-queues.js';
 import type { WaitedKeys } from './waited-keys.js';
@@ -17,9 +16,12 @@ export interface ExpectedElements {
   lastPusher: Client;
 }
 
-export class PendingPushes implements PushListener {
+export type PushEnd = (isApplied: boolean) => void;
+
+export class PendingPushes {
   /** The queues that may have gained a push or a waiter. */
   readonly due = new Set<WaitQueue>();
+  /** Call after the pushes of a write. Their pops then precede the client's next command. */
   readonly serve: () => void;
   readonly #queues: WaitQueues;
   readonly #waited: WaitedKeys;
@@ -44,6 +46,7 @@ export class PendingPushes implements PushListener {
     return !this.#waited.isEmpty;
   }
 
+  /** May return a function to call when the push is applied or has failed. */
   add(pusher: Client, db: number, key: string, queue: string, count: number): PushEnd | null {
     if (!this.#waited.isOnlyLocal(db, key)) return null;
     const byKey = this.#byKey[db]!;

@@ -29,7 +29,7 @@ const openActionsOf = perServer((server) => {
 });
 
 function record(server: Server, { user, remote }: Client, action: string, result: string): void {
-  server.onAction?.({ user, remote: `${remote} (reported)` }, [action], result);
+  server.onAction({ user, remote: `${remote} (reported)` }, [action], result);
 }
 
 function auditNote(client: Client, args: readonly string[], server: Server): Reply {

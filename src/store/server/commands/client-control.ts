@@ -38,7 +38,7 @@ export const clientKill: Serve = (client, args, server) => {
 /** A tool may send CLIENT KILL to all members at once. Each of its connections gets its reply. */
 function closeAll(doomed: readonly Client[], caller: Client | null): number {
   for (const client of doomed) {
-    if (client === caller || awaitsMembers(client)) client.closesAfterReply = true;
+    if (client === caller || awaitsMembers(client)) client.closeAfterReply();
     else client.close('now');
   }
   return doomed.length;
@@ -119,10 +119,7 @@ export const clientUnblock: Serve = (client, args, server) => {
 };
 
 function unblock({ clients }: Server, { id, how }: UnblockRequest): number {
-  const target = clients.get(id);
-  if (target === undefined || target.onUnblock === null) return 0;
-  target.onUnblock(how);
-  return 1;
+  return clients.get(id)?.unblock(how) ? 1 : 0;
 }
 
 /** Executes another member's order. The answer is empty for an order that is not understood. */

@@ -57,15 +57,15 @@ const FILTERS: Readonly<Record<string, (value: string, server: Server) => Client
   idle(value, { group }) {
     const idle = parseSecondsToMs('idle', value);
     const now = group.now();
-    return (client) => now - client.lastActiveAt >= idle;
+    return (client) => now - client.activity.lastActiveAt >= idle;
   },
   flags(value) {
     rejectUnknownLetters(value, FLAG_LETTERS, 'flags');
     return (client) => [...value].every((letter) => flagsOf(client).includes(letter));
   },
-  name: (value) => (client) => client.name === value,
-  'lib-name': (value) => (client) => client.libName === value,
-  'lib-ver': (value) => (client) => client.libVersion === value,
+  name: (value) => (client) => client.metadata.name === value,
+  'lib-name': (value) => (client) => client.metadata.libName === value,
+  'lib-ver': (value) => (client) => client.metadata.libVersion === value,
   db(value) {
     const db = databaseIndex(value);
     if (db instanceof ErrorReply) throw refusal('DB number should be between 0 and 15');
@@ -73,7 +73,7 @@ const FILTERS: Readonly<Record<string, (value: string, server: Server) => Client
   },
   capa(value) {
     rejectUnknownLetters(value, 'r', 'capa');
-    return (client) => value === '' || client.followsRedirects;
+    return (client) => value === '' || client.metadata.followsRedirects;
   },
 };
 

@@ -3,7 +3,7 @@
 import { SYNTAX } from '../../commands/errors.js';
 import { OK, type Reply, VerbatimReply } from '../../resp/reply.js';
 import type { Client } from '../client.js';
-import { NO_REPLY, type ServerCommand, type ServerResult } from '../command.js';
+import { NO_REPLY, type Serve, type ServerCommand, type ServerResult } from '../command.js';
 import { clientLine } from '../info/client-line.js';
 import { MaintenanceNotifications } from '../pubsub/maintenance-notifications.js';
 import type { Server } from '../server.js';
@@ -23,7 +23,7 @@ function setName(client: Client, args: readonly string[]): Reply {
   if (!PRINTABLE.test(args[2]!)) {
     return refusal('Client names cannot contain spaces, newlines or special characters.');
   }
-  client.name = args[2]!;
+  client.metadata.declare('name', args[2]!);
   return OK;
 }
 
@@ -35,26 +35,21 @@ function setInfo(client: Client, args: readonly string[]): Reply {
   if (!PRINTABLE.test(args[3]!)) {
     return refusal(`${args[2]} cannot contain spaces, newlines or special characters.`);
   }
-  if (attribute === 'lib-name') client.libName = args[3]!;
-  else client.libVersion = args[3]!;
+  client.metadata.declare(attribute === 'lib-name' ? 'libName' : 'libVersion', args[3]!);
   return OK;
 }
 
 function clientReply(client: Client, args: readonly string[]): ServerResult {
   const mode = args[2]!.toLowerCase();
-  if (mode === 'on') {
-    client.replyMode = 'on';
-    return OK;
-  }
-  if (mode === 'off') client.replyMode = 'off';
-  else if (mode !== 'skip') return SYNTAX;
-  else if (client.replyMode === 'on') client.replyMode = 'skip';
-  return NO_REPLY;
+  if (mode !== 'on' && mode !== 'off' && mode !== 'skip') return SYNTAX;
+  client.replyMode.turn(mode);
+  return mode === 'on' ? OK : NO_REPLY;
 }
 
 /** Helios never sends REDIRECT, so the capability is only recorded. */
 function clientCapa(client: Client, args: readonly string[]): Reply {
-  client.followsRedirects = args.slice(2).some((word) => word.toLowerCase() === 'redirect');
+  const isNamed = args.slice(2).some((word) => word.toLowerCase() === 'redirect');
+  client.metadata.turn('followsRedirects', isNamed);
   return OK;
 }
 
@@ -64,14 +59,11 @@ function parseOnOff(text: string): boolean {
   return word === 'on';
 }
 
-function noTouch(client: Client, args: readonly string[]): Reply {
-  client.noTouch = parseOnOff(args[2]!);
-  return OK;
-}
-
-function noEvict(client: Client, args: readonly string[]): Reply {
-  client.noEvict = parseOnOff(args[2]!);
-  return OK;
+function turnFlag(flag: 'noEvict' | 'noTouch'): Serve {
+  return (client, args) => {
+    client.metadata.turn(flag, parseOnOff(args[2]!));
+    return OK;
+  };
 }
 
 function maintNotifications(client: Client, args: readonly string[], server: Server): Reply {
@@ -97,7 +89,7 @@ export const clientCommands: readonly ServerCommand[] = [
     tips: ['request_policy:all_nodes', 'response_policy:all_succeeded'],
     docs: ['2.6.9', 'O(1)', 'Sets the name of this connection.'],
   }),
-  row('client|getname', 2, NO_SCRIPT, (client) => (client.name === '' ? null : client.name), {
+  row('client|getname', 2, NO_SCRIPT, ({ metadata }) => metadata.name || null, {
     withoutGroup: true,
     docs: ['2.6.9', 'O(1)', 'Returns the name of this connection.'],
   }),
@@ -115,7 +107,7 @@ export const clientCommands: readonly ServerCommand[] = [
   row('client|reply', 3, NO_SCRIPT, clientReply, {
     docs: ['3.2.0', 'O(1)', 'Turns replies on or off, or skips the next one.'],
   }),
-  row('client|no-touch', 3, NO_SCRIPT, noTouch, {
+  row('client|no-touch', 3, NO_SCRIPT, turnFlag('noTouch'), {
     docs: ['7.2.0', 'O(1)', 'Sets whether commands of this connection mark keys as used.'],
   }),
   row('client|list', -2, ADMIN, clientList, {
@@ -140,7 +132,7 @@ export const clientCommands: readonly ServerCommand[] = [
       'Closes connections, with the filters of CLIENT LIST.',
     ],
   }),
-  row('client|no-evict', 3, ADMIN, noEvict, {
+  row('client|no-evict', 3, ADMIN, turnFlag('noEvict'), {
     docs: ['7.0.0', 'O(1)', 'Sets whether this connection may be closed to free memory.'],
   }),
   row('client|pause', -3, ADMIN, clientPause, {

@@ -20,11 +20,10 @@ import { REDIS_VERSION } from '../monitoring/instruments.js';
 import { MaintenanceNotifications } from '../pubsub/maintenance-notifications.js';
 import { PubSub } from '../pubsub/pubsub.js';
 import type { Server } from '../server.js';
-import { hashOf } from '../settings/access.js';
 import { modeFor } from '../topology/client-port.js';
 import { Tracking } from '../tracking/tracking.js';
 import { isChallenge, replyToChallenge } from './discovery-challenge.js';
-import { stopMonitoring } from './monitor.js';
+import { Monitor } from './monitor.js';
 import { ALWAYS, rowsOf } from './row.js';
 
 const RESET = new SimpleString('RESET');
@@ -46,15 +45,6 @@ const HELLO_NO_AUTH = new ErrorReply(
     'protocol version at the same time',
 );
 
-function authenticate(client: Client, { access }: Server, name: string, password: string): boolean {
-  const user = access.authenticate(name, password);
-  if (user === null) return false;
-  client.user = user;
-  client.authenticated = true;
-  client.givenHash = access.accepts(user, '') ? '' : hashOf(password);
-  return true;
-}
-
 /**
  * Authenticates, and replies with `welcome()`. Another member may have just changed the user, so a
  * failed login is rechecked after a read barrier.
@@ -66,8 +56,7 @@ function logIn(
   command: string,
   welcome: () => Reply,
 ): ServerResult {
-  const attempt = (): Reply | null =>
-    authenticate(client, server, name, password) ? welcome() : null;
+  const attempt = (): Reply | null => (client.auth.tryPassword(name, password) ? welcome() : null);
   const refuse = (): Reply => {
     const context = client.inExec ? 'multi' : 'toplevel';
     // A name that belongs to no user is often a password in the wrong place.
@@ -123,12 +112,12 @@ function hello(client: Client, args: readonly string[], server: Server): ServerR
   if (options instanceof ErrorReply) return options;
   const { user, name } = options;
   const greet = (): Reply => {
-    if (name !== null) client.name = name;
-    if (version === 2 || version === 3) client.protocol = version;
+    if (name !== null) client.metadata.declare('name', name);
+    if (version === 2 || version === 3) client.replyMode.useProtocol(version);
     return helloReply(client, server);
   };
   if (user !== null) return logIn(client, server, user, 'hello', greet);
-  return client.authenticated ? greet() : HELLO_NO_AUTH;
+  return client.auth.isAuthenticated ? greet() : HELLO_NO_AUTH;
 }
 
 function helloReply(client: Client, server: Server): Reply {
@@ -136,7 +125,7 @@ function helloReply(client: Client, server: Server): Reply {
   const fields = {
     server: 'redis',
     version: REDIS_VERSION,
-    proto: client.protocol,
+    proto: client.replyMode.protocol,
     id: client.id,
     mode: modeFor(client, server.settings, server.group.machine.slots.map !== null),
     role: server.topology.isMasterFor(client) ? 'master' : 'replica',
@@ -147,14 +136,14 @@ function helloReply(client: Client, server: Server): Reply {
 
 function ping(client: Client, args: readonly string[]): Reply {
   if (args.length > 2) return wrongArity('ping');
-  if (client.protocol === 2 && client.subscribed) return ['pong', args[1] ?? ''];
+  if (client.replyMode.protocol === 2 && client.subscribed) return ['pong', args[1] ?? ''];
   return args[1] ?? PONG;
 }
 
 function select(client: Client, args: readonly string[]): Reply {
   const db = databaseIndex(args[1]!);
   if (typeof db !== 'number') return db;
-  client.db = db;
+  client.select(db);
   return OK;
 }
 
@@ -171,19 +160,12 @@ function reset(client: Client, _args: readonly string[], server: Server): Server
 function* resetIncrementally(client: Client, server: Server): Generator<void, Reply> {
   yield* PubSub.of(server).leave(client);
   client.multi.discard();
-  client.db = 0;
-  client.protocol = 2;
-  client.name = '';
-  client.user = server.access.users.default;
-  client.authenticated = server.access.isOpen;
-  client.givenHash = '';
-  client.replyMode = 'on';
-  client.noEvict = false;
-  client.noTouch = false;
-  client.followsRedirects = false;
-  client.readOnlyMode = server.settings.values.readLevel === 'local';
-  client.shardAtReadOnly = null;
-  stopMonitoring(client, server);
+  client.select(0);
+  client.auth.reset();
+  client.metadata.reset();
+  client.replyMode.reset();
+  client.readMode.reset(server.settings.values.readLevel);
+  Monitor.of(server).stop(client);
   Tracking.of(server).stop(client);
   MaintenanceNotifications.of(server).forget(client);
   return RESET;
@@ -197,10 +179,9 @@ function quit(client: Client): ServerResult {
 
 function readOnlyMode(on: boolean): Serve {
   return (client, _args, { group, clock }) => {
-    client.shardAtReadOnly = on
-      ? { at: clock.monotonic(), leaderId: group.leaderId, peerRuns: group.peerRuns() }
-      : null;
-    client.readOnlyMode = on;
+    client.readMode.choose(
+      on ? { at: clock.monotonic(), leaderId: group.leaderId, peerRuns: group.peerRuns() } : null,
+    );
     return OK;
   };
 }

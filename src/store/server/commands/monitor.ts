@@ -1,6 +1,6 @@
 // MONITOR: sends every command of this node's clients and of their scripts to the connections that
-// asked for it. Administrative commands and secrets are left out. Without such connections
-// `Server.onCommand` is null, and a command costs one comparison.
+// asked for it. Administrative commands and secrets are left out. Without such connections a
+// command costs one comparison.
 
 import type { Command } from '../../commands/spec.js';
 import { OK, type Reply, SimpleString } from '../../resp/reply.js';
@@ -13,48 +13,57 @@ import { ADMIN, refusal, rowsOf } from './row.js';
 
 const IN_MULTI = refusal("MONITOR isn't allowed for DENY BLOCKING client");
 
-const watchersOf = perServer((server): Set<Client> => {
-  server.onClientClosed((client) => stopMonitoring(client, server));
-  return new Set();
-});
+export class Monitor {
+  static readonly of = perServer((server) => new Monitor(server));
 
-/** Called on RESET and on disconnect. */
-export function stopMonitoring(client: Client, server: Server): void {
-  if (!client.monitoring) return;
-  client.monitoring = false;
-  const watchers = watchersOf(server);
-  watchers.delete(client);
-  if (watchers.size > 0) return;
-  server.onCommand = null;
-  monitorScriptCalls(server, null);
+  readonly #server: Server;
+  readonly #watchers = new Set<Client>();
+
+  private constructor(server: Server) {
+    this.#server = server;
+  }
+
+  get isActive(): boolean {
+    return this.#watchers.size > 0;
+  }
+
+  has(client: Client): boolean {
+    return this.#watchers.has(client);
+  }
+
+  start(client: Client): void {
+    this.#watchers.add(client);
+    const { machine } = this.#server.group;
+    if (machine.scripting === null) return;
+    // The commands that scripts call are shown only for this node's own clients.
+    machine.scripting.running.onCall = (command, args, db) => {
+      const isShown = !machine.appliesForeign && !command.flags.includes('admin');
+      if (isShown) this.#show(command, args, db, 'lua');
+    };
+  }
+
+  /** Called on RESET and on disconnect. */
+  stop(client: Client): void {
+    if (!this.#watchers.delete(client) || this.isActive) return;
+    const { scripting } = this.#server.group.machine;
+    if (scripting !== null) scripting.running.onCall = null;
+  }
+
+  showCommand({ db, remote }: Client, args: readonly string[]): void {
+    this.#show(this.#server.commands.find(args), args, db, remote);
+  }
+
+  #show(command: Command | null, args: readonly string[], db: number, by: string): void {
+    const shown = redact(command, args, this.#server.group.machine.privileges.isHiddenInLogs);
+    const line = new SimpleString(monitorLine(shown, db, by, this.#server));
+    for (const watcher of this.#watchers) watcher.push(line);
+  }
 }
 
 function monitor(client: Client, _args: readonly string[], server: Server): Reply {
   if (client.inMulti) return IN_MULTI;
-  const watchers = watchersOf(server);
-  watchers.add(client);
-  client.monitoring = true;
-  const show = (command: Command | null, args: readonly string[], db: number, by: string): void => {
-    const shown = redact(command, args, server.group.machine.privileges.isHiddenInLogs);
-    const line = new SimpleString(monitorLine(shown, db, by, server));
-    for (const watcher of watchers) watcher.push(line);
-  };
-  server.onCommand = ({ db, remote }, args) => show(server.commands.find(args), args, db, remote);
-  monitorScriptCalls(server, show);
+  Monitor.of(server).start(client);
   return OK;
-}
-
-type CommandObserver = (command: Command, args: readonly string[], db: number, by: string) => void;
-
-/** Reports the commands that scripts call, but only for this node's own clients. */
-function monitorScriptCalls({ group: { machine } }: Server, show: CommandObserver | null): void {
-  if (machine.scripting === null) return;
-  machine.scripting.running.onCall =
-    show &&
-    ((command, args, db) => {
-      const isShown = !machine.appliesForeign && !command.flags.includes('admin');
-      if (isShown) show(command, args, db, 'lua');
-    });
 }
 
 /** Seconds since 1970 with six decimals, database and address, then each argument in quotes. */

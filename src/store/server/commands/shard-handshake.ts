@@ -107,8 +107,7 @@ function verifyProof(client: Client, [, , proof]: Args, server: Server): Reply {
   );
   if (secret === undefined) return NOT_A_SHARD;
   shards.inbound.add(client, secret);
-  client.user = server.group.machine.users.node;
-  client.authenticated = true;
+  client.auth.logIn(server.group.machine.users.node, client.auth.givenHash);
   return OK;
 }
 

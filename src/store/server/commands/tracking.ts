@@ -125,7 +125,7 @@ function clientCaching(client: Client, args: Args): Reply {
     );
   }
   if (client.inExec) return notInMulti('CLIENT CACHING');
-  tracking.caching = true;
+  tracking.markNextCommand();
   return OK;
 }
 

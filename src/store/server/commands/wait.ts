@@ -36,7 +36,7 @@ const ANSWER_MS = 250;
 /** Replies once enough members have the write, or on timeout. Inside MULTI it does not wait. */
 function awaitReplicas(client: Client, server: Server, condition: WaitCondition): ServerResult {
   const { members, clock, clients, group } = server;
-  const index = client.lastWriteIndex;
+  const index = client.activity.lastWriteIndex;
   // A transaction cannot wait for answers, so it counts the members that have stored the write.
   if (client.inMulti) return condition.reply(members.holders(index));
   const { needsApply, timeout } = condition;
@@ -68,7 +68,7 @@ function awaitReplicas(client: Client, server: Server, condition: WaitCondition)
     };
     timers.push(clock.after(timeout, becomeDue), clock.after(ANSWER_MS, giveUp));
   } else if (timeout > 0) timers.push(clock.after(timeout, giveUp));
-  client.onUnblock = (how) => end(how === 'error' ? UNBLOCKED : condition.reply(holders()));
+  client.allowUnblock((how) => end(how === 'error' ? UNBLOCKED : condition.reply(holders())));
   const onReplicaCount = (count: number): void => {
     replicaCount = count;
     if (isDone()) giveUp();
@@ -111,7 +111,7 @@ function waitAof(client: Client, args: readonly string[], server: Server): Serve
   if (wantedLocal < 0 || wantedLocal > 1) return NUMLOCAL_OUT_OF_RANGE;
   const wanted = integer(args[2]!, NOT_POSITIVE);
   if (wanted < 0) return NOT_POSITIVE;
-  const index = client.lastWriteIndex;
+  const index = client.activity.lastWriteIndex;
   const local = (): number => (index < server.group.persistence().unsyncedFrom ? 1 : 0);
   return awaitReplicas(client, server, {
     timeout: milliseconds(args[3]!),

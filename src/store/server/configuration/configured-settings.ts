@@ -196,8 +196,8 @@ export class ConfiguredSettings {
     this.#startsWithNewPassword = false;
     const user = group.machine.users.default;
     for (const client of [...clients.values()]) {
-      const isDefault = client.authenticated && client.user.number === user.number;
-      if (isDefault && !access.accepts(user, client.givenHash)) client.close('now');
+      const isDefault = client.auth.isAuthenticated && client.user.number === user.number;
+      if (isDefault && !access.accepts(user, client.auth.givenHash)) client.close('now');
     }
   }
 

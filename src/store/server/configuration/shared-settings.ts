@@ -33,9 +33,9 @@ function applyClusterSettings({ group, settings }: Server): void {
 function closeLateLogins({ access, clients }: Server): void {
   for (const client of [...clients.values()]) {
     const user = access.users.find(client.user.name);
-    const isLate = client.authenticated && client.connectedAt > (user?.passwordSince ?? 0);
-    const mayStay = !isLate || (user !== undefined && access.accepts(user, client.givenHash));
-    if (user?.number === client.user.number && mayStay) client.user = user;
+    const isLate = client.auth.isAuthenticated && client.connectedAt > (user?.passwordSince ?? 0);
+    const mayStay = !isLate || (user !== undefined && access.accepts(user, client.auth.givenHash));
+    if (user?.number === client.user.number && mayStay) client.auth.refreshUser(user);
     else client.close('now');
   }
 }

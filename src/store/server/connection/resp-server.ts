@@ -10,9 +10,11 @@ import { DEFAULT_LIMITS, LONGEST_BULK, type RequestLimits } from '../../resp/lim
 import { ErrorReply } from '../../resp/reply.js';
 import { recordDenial } from '../acl/denials.js';
 import { WAITERS_REPORT } from '../blocking/awaited-elements.js';
-import type { Client, Login, SubscriptionCounts } from '../client.js';
+import type { Client, Login } from '../client.js';
+import type { SubscriptionCounts } from '../client-state.js';
 import { obeyOrder } from '../commands/client-control.js';
 import { CLIENTS_REPORT, clientsReport } from '../commands/client-list.js';
+import { Monitor } from '../commands/monitor.js';
 import { type GateName, Gates } from '../gates.js';
 import { ReleasedMemory } from '../gc/released-memory.js';
 import { BalancerChecks } from '../health/balancer-checks.js';
@@ -24,7 +26,7 @@ import { ACTIVITY_REPORT, activityReport } from '../inspect/member-queries.js';
 import { type Instruments, SAMPLE_INTERVAL_MS } from '../monitoring/instruments.js';
 import { ServerStats } from '../monitoring/stats.js';
 import { LEAVERS_REPORT, leaversReport } from '../pubsub/failover-listeners.js';
-import type { BackupStatus, Server, TrackingCounts } from '../server.js';
+import type { ActionListener, BackupStatus, Server, TrackingCounts } from '../server.js';
 import { Access } from '../settings/access.js';
 import type { Settings } from '../settings/settings.js';
 import { MASTER_NAMES_REPORT, MasterNames } from '../topology/master-names.js';
@@ -33,9 +35,10 @@ import { Topology } from '../topology/topology.js';
 import { CommandTable } from './dispatch/command-table.js';
 import { dispatch } from './dispatch/dispatch.js';
 import { Executor } from './dispatch/executor.js';
-import { releaseTimedOut } from './dispatch/loading.js';
+import { inheritLoadWait, releaseTimedOut } from './dispatch/loading.js';
 import { ScriptForecasts } from './dispatch/script-forecast.js';
 import { UndecidedSlots } from './dispatch/undecided-slots.js';
+import { type ClientFeatureOptions, ClientFeatures } from './features.js';
 import { Arrivals } from './io/arrivals.js';
 import { ClientMemory, clientMemoryLimit } from './io/client-memory.js';
 import type { MovedConnection } from './io/moved-connection.js';
@@ -54,6 +57,9 @@ export interface RespServerOptions {
   readonly shutdown: (options: { save: boolean }) => void;
   /** For the operator's log. */
   readonly warn: (message: string) => void;
+  /** Omitted for the server that holds the clients while the data is loading. */
+  readonly features?: ClientFeatureOptions;
+  readonly onAction?: ActionListener;
   /** Called when a gate is removed, so that blocked clients are served at once. */
   readonly onGateLifted?: () => void;
   /** Called after each turn in which clients were active, even if the Raft group was not. */
@@ -92,24 +98,16 @@ export class RespServer implements SessionServer {
   readonly undecided: UndecidedSlots;
   readonly forecasts = new ScriptForecasts();
   returns = 0;
-  subscriptions: SubscriptionCounts = { channels: 0, patterns: 0, shardChannels: 0 };
-  tracking: TrackingCounts = { clients: 0, keys: 0, items: 0, prefixes: 0 };
+  readonly monitor = Monitor.of(this);
+  readonly features: ClientFeatures | null;
   backups: BackupStatus | null = null;
   replication: Server['replication'] = null;
-  waits: Server['waits'] = { keys: 0, groupKeys: 0 };
   readonly gates: Gates;
   expiresOnRead = false;
   tooFewReplicas: ErrorReply | null = null;
   redirects = false;
   writer: Session | null = null;
-  beforeFlush: SessionServer['beforeFlush'] = null;
-  onReset: SessionServer['onReset'] = null;
-  onCommand: Server['onCommand'] = null;
-  onAction: Server['onAction'] = null;
-  onWait: Server['onWait'] = null;
-  pushes: Server['pushes'] = null;
-  awaited: Server['awaited'] = null;
-  beforeScript: Server['beforeScript'] = null;
+  readonly onAction: ActionListener;
   readonly shutdown: (options: { save: boolean }) => void;
   readonly warn: (message: string) => void;
 
@@ -155,6 +153,7 @@ export class RespServer implements SessionServer {
     this.masterNames = new MasterNames(options.group.reports);
     this.shutdown = options.shutdown;
     this.warn = options.warn;
+    this.onAction = options.onAction ?? (() => {});
     this.#options = options;
     this.stats = new ServerStats(options.clock.monotonic());
     this.slices = new TimeSlices(options.clock, () => {
@@ -178,13 +177,26 @@ export class RespServer implements SessionServer {
       if (what === INFO_REPORT) return infoReport(this);
       if (what.startsWith(CLIENTS_REPORT)) return clientsReport(this, what);
       if (what.startsWith(ACTIVITY_REPORT)) return activityReport(this, what);
-      if (what.startsWith(WAITERS_REPORT)) return this.awaited?.report(what) ?? '';
+      if (what.startsWith(WAITERS_REPORT)) return this.features?.blocked.awaited.report(what) ?? '';
       if (what === LEAVERS_REPORT) return leaversReport(this);
       if (what.startsWith(MASTER_NAMES_REPORT)) return this.masterNames.report(what);
       return JSON.stringify(what === 'hour' ? this.#lastHour.report() : memberReport(this));
     };
     options.group.reports.obey = (order) => obeyOrder(this, order);
     this.#sampleTimer = this.clock.every(SAMPLE_INTERVAL_MS, () => this.#sample(), 'shared');
+    this.features = options.features ? new ClientFeatures(this, options.features) : null;
+  }
+
+  get subscriptions(): SubscriptionCounts {
+    return this.features?.pubsub ?? { channels: 0, patterns: 0, shardChannels: 0 };
+  }
+
+  get tracking(): TrackingCounts {
+    return this.features?.tracking ?? { clients: 0, keys: 0, items: 0, prefixes: 0 };
+  }
+
+  get waits(): Server['waits'] {
+    return this.features?.blocked.counts ?? { keys: 0, groupKeys: 0 };
   }
 
   /** Starts a session. `login` is set if the client has already authenticated. */
@@ -201,11 +213,7 @@ export class RespServer implements SessionServer {
       return;
     }
     const session = new Session(this, connection, this.#nextClientId++, this.group.now());
-    if (login !== null) {
-      session.user = login.user;
-      session.givenHash = login.givenHash;
-      session.authenticated = true;
-    }
+    if (login !== null) session.auth.logIn(login.user, login.givenHash);
     this.clients.set(session.id, session);
   }
 
@@ -223,11 +231,14 @@ export class RespServer implements SessionServer {
         connection.destroy();
         continue;
       }
-      const { givenHash, authenticated } = old;
+      const { givenHash, isAuthenticated } = old.auth;
       this.#nextClientId = old.id;
-      this.accept(connection, authenticated && givenHash !== '' ? { user, givenHash } : null);
+      this.accept(connection, isAuthenticated && givenHash !== '' ? { user, givenHash } : null);
       const next = [...this.clients.values()].at(-1);
-      if (next?.connection === connection) next.inheritFrom(old);
+      if (next?.connection === connection) {
+        next.inheritFrom(old);
+        inheritLoadWait(next, old);
+      }
       connection.deliver(rest);
     }
     this.#nextClientId = Math.max(this.#nextClientId, before.#nextClientId);
@@ -240,7 +251,7 @@ export class RespServer implements SessionServer {
    */
   #evictAnonymous(): boolean {
     for (const session of this.clients.values()) {
-      if (session.authenticated) continue;
+      if (session.auth.isAuthenticated) continue;
       session.close('now');
       return true;
     }
@@ -307,8 +318,14 @@ export class RespServer implements SessionServer {
     for (const session of this.clients.values()) session.noteReturn(absentMs);
   }
 
+  sessionBroken(session: Session): void {
+    this.features?.handover.noteReset(session);
+  }
+
   sessionClosed(session: Session): void {
     this.clients.delete(session.id);
+    this.features?.forget(session);
+    this.monitor.stop(session);
     for (const listener of this.#closeListeners) listener(session);
   }
 
@@ -360,7 +377,7 @@ export class RespServer implements SessionServer {
       const sessions = this.#sessionsToFlush;
       this.#sessionsToFlush = [];
       for (const session of sessions) {
-        this.beforeFlush?.();
+        this.features?.unsentPops.beforeFlush();
         session.flush();
       }
     }
@@ -377,7 +394,7 @@ export class RespServer implements SessionServer {
   #releaseWaiters(gate: GateName): void {
     const waiting = [...this.clients.values()].filter((each) => each.backpressure.gate === gate);
     // The gate may close again, so release the clients with the oldest last write first.
-    waiting.sort((a, b) => a.lastWriteIndex - b.lastWriteIndex);
+    waiting.sort((a, b) => a.activity.lastWriteIndex - b.activity.lastWriteIndex);
     for (const session of waiting) session.backpressure.leaveGate(gate);
   }
 

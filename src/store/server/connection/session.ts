@@ -1,6 +1,7 @@
 // One client connection: it decodes input, dispatches commands, sends replies and closes. Its parts
 // are the decoder, the reply queue, the output, backpressure, the transaction state, and the
-// lifecycle, which decides when the connection is held or closed.
+// lifecycle, which decides when the connection is held or closed. Each part, and each class of
+// ../client-state.ts, changes only its own state.
 //
 // Commands take effect in the order they were sent. Writes go to the Raft group immediately; reads
 // wait in the reply queue if necessary. A server command that is not `immediate` waits until no
@@ -11,17 +12,29 @@ import type { Connection } from '../../../platform/network/net.js';
 import type { Timer } from '../../../platform/time/clock.js';
 import type { User } from '../../machine/acl/users.js';
 import type { ReadObserver } from '../../machine/machine.js';
-import type { PendingRead } from '../../replica/group.js';
 import { NEED_MORE, PROTOCOL_ERROR, RequestDecoder } from '../../resp/decoder.js';
 import type { RequestLimits } from '../../resp/limits.js';
 import { ErrorReply, type Reply, SeveralReplies } from '../../resp/reply.js';
 import type { SharedPush } from '../../resp/shared-push.js';
-import type { Client, TrackingState } from '../client.js';
+import type { BlockedClients } from '../blocking/blocked-clients.js';
+import type { Client, TrackingState, Unblock } from '../client.js';
+import {
+  Activity,
+  ClientAuth,
+  ClientMetadata,
+  ClientSubscriptions,
+  ReadMode,
+  ReplyMode,
+} from '../client-state.js';
+import { DEFERRED, NO_REPLY } from '../command.js';
+import type { Monitor } from '../commands/monitor.js';
+import type { PubSub } from '../pubsub/pubsub.js';
 import type { Server } from '../server.js';
 import type { CommandEntry, CommandTable } from './dispatch/command-table.js';
 import type { Executor } from './dispatch/executor.js';
 import type { ScriptForecasts } from './dispatch/script-forecast.js';
 import type { UndecidedSlots } from './dispatch/undecided-slots.js';
+import { WriteState } from './dispatch/write-state.js';
 import type { Arrivals } from './io/arrivals.js';
 import { Backpressure, type BackpressureOwner, HOLD, LONG_INPUT_BYTES } from './io/backpressure.js';
 import { Intake, type IntakeOwner } from './io/intake.js';
@@ -48,15 +61,14 @@ export interface SessionServer extends Server {
   readonly watches: WatchTable;
   readonly undecided: UndecidedSlots;
   readonly forecasts: ScriptForecasts;
+  readonly monitor: Monitor;
+  /** Null in the server that holds the clients while the data is loading. */
+  readonly features: { readonly pubsub: PubSub; readonly blocked: BlockedClients } | null;
   /** How often this node has returned to a cluster that had continued without it. */
   readonly returns: number;
   /** The session whose write is being applied; null if the write is not from a local client. */
   writer: Session | null;
   accept(connection: Connection): void;
-  /** Called before each connection's replies are written at the end of a turn. */
-  beforeFlush: (() => void) | null;
-  /** Called before the input of a broken connection is discarded. */
-  readonly onReset: ((session: Session) => void) | null;
   /** The current size limits for requests. */
   readonly requestLimits: RequestLimits;
   /** True if this session may buffer more input. */
@@ -72,6 +84,8 @@ export interface SessionServer extends Server {
   wake(session: Session): void;
   /** Asks for a call of `flush` at the end of the turn. */
   needsFlush(session: Session): void;
+  /** Called before the input of a broken connection is discarded. */
+  sessionBroken(session: Session): void;
   sessionClosed(session: Session): void;
 }
 
@@ -87,64 +101,35 @@ export class Session implements Client, OutputOwner, QueueOwner, IntakeOwner, Ba
   readonly remote: string;
   readonly local: string;
   readonly connectedAt: number;
-  lastActiveAt: number;
-  receivedBytes = 0;
-  name = '';
-  libName = '';
-  libVersion = '';
-  db = 0;
-  protocol: 2 | 3 = 2;
-  user: User;
-  givenHash = '';
-  lastCommand = 'NULL';
-  noEvict = false;
-  noTouch = false;
-  followsRedirects = false;
-  readOnlyMode: boolean;
-  shardAtReadOnly: Client['shardAtReadOnly'] = null;
-  hasSentRoutedCommand = false;
-  replyMode: 'on' | 'off' | 'skip' = 'on';
-  monitoring = false;
-  isReplica = false;
-  closesAfterReply = false;
-  /** Replies that count as lost if the connection ends now (reply-delivery.ts). */
-  repliesInDoubt = 0;
-  /** Replaces the reply to the write that is being applied (unsent-pops.ts). */
-  replacedReply: ErrorReply | null = null;
-  /** Bytes of the server command that runs now. */
-  runningBytes = 0;
-  commandsProcessed = 0;
-  featureBytes = 0;
-  readonly subscriptions = { channels: 0, patterns: 0, shardChannels: 0 };
-  tracking: TrackingState | null = null;
-  /** Receives the keys that the current command reads, for client-side caching. */
-  observer: ReadObserver | null = null;
-  lastWriteIndex = 0;
-  /** The reply slot of the proposal that was applied last. */
-  proposalSlot = 0;
-  /** When a command first had to wait for the data to load (loading.ts), in monotonic ms. */
-  loadWaitStartedAt: number | null = null;
-  inExec = false;
-  onUnblock: ((how: 'timeout' | 'error') => void) | null = null;
-  meanMicros = CHEAP_COMMAND_MICROS;
   /** True if the client connected during shutdown, and is redirected to the leader. */
   readonly redirected: boolean;
-  /** True if the client may have chosen this node as the primary (dismissal.ts). */
-  isPrimaryClient: boolean;
-  /** The write that is being tried as a read, while it waits for a read index. */
-  optimisticRead: Pick<PendingRead, 'onFailed'> | null = null;
-
+  readonly auth: Readonly<ClientAuth>;
+  readonly metadata: Readonly<ClientMetadata> = new ClientMetadata();
+  readonly readMode: Readonly<ReadMode>;
+  readonly replyMode: Readonly<ReplyMode> = new ReplyMode();
+  readonly activity: Readonly<Activity>;
+  readonly subscriptions: Readonly<ClientSubscriptions> = new ClientSubscriptions();
+  readonly writeState: Readonly<WriteState> = new WriteState();
   readonly server: SessionServer;
-  readonly lifecycle: Lifecycle;
+  readonly lifecycle: Readonly<Lifecycle>;
   readonly decoder: RequestDecoder;
-  readonly backpressure: Backpressure;
+  readonly backpressure: Readonly<Backpressure>;
   readonly replies: ReplyQueue;
-  readonly multi: MultiState;
+  readonly multi: Readonly<MultiState>;
   readonly connection: Connection;
   readonly #output: Output;
   readonly #intake: Intake;
   /** The command that returned DEFERRED. */
   #deferred: DeferredCommand | null = null;
+  #unblock: Unblock | null = null;
+  #db = 0;
+  #tracking: TrackingState | null = null;
+  #observer: ReadObserver | null = null;
+  #isReplica = false;
+  #closesAfterReply = false;
+  /** Bytes of the server command that runs now. */
+  #runningBytes = 0;
+  #chargedBytes = 0;
   #outputHolds = 0;
   /** `commandsProcessed` when the current pipeline arrived. */
   #pipelineStart = 0;
@@ -157,15 +142,13 @@ export class Session implements Client, OutputOwner, QueueOwner, IntakeOwner, Ba
     this.remote = connection.remote;
     this.local = connection.local;
     this.connectedAt = now;
-    this.lastActiveAt = now;
-    this.readOnlyMode = server.settings.values.readLevel === 'local';
-    this.user = server.access.users.default;
+    this.activity = new Activity(now, CHEAP_COMMAND_MICROS);
+    this.readMode = new ReadMode(server.settings.values.readLevel);
     this.server = server;
     this.redirected = server.redirects;
-    this.isPrimaryClient = server.topology.actsAsPrimary;
-    this.lifecycle = new Lifecycle(this, server.clock);
+    this.lifecycle = new Lifecycle(this, server.clock, server.topology.actsAsPrimary);
     this.decoder = new RequestDecoder(server.requestLimits);
-    this.decoder.authenticated = server.access.isOpen;
+    this.auth = new ClientAuth(server.access, this.decoder);
     this.backpressure = new Backpressure(this, server.slices);
     this.replies = new ReplyQueue(this, this.backpressure, server.group);
     this.multi = new MultiState(server.watches);
@@ -180,17 +163,34 @@ export class Session implements Client, OutputOwner, QueueOwner, IntakeOwner, Ba
     connection.onEnd?.(() => this.#onHalfClose());
     connection.onClose(() => {
       this.#lingerTimer?.cancel();
-      if (!this.closed) server.onReset?.(this);
+      if (!this.closed) server.sessionBroken(this);
       this.#dispose(false);
     });
   }
 
-  get authenticated(): boolean {
-    return this.decoder.authenticated;
+  get user(): User {
+    return this.auth.user;
   }
 
-  set authenticated(value: boolean) {
-    this.decoder.authenticated = value;
+  get db(): number {
+    return this.#db;
+  }
+
+  get tracking(): TrackingState | null {
+    return this.#tracking;
+  }
+
+  /** Receives the keys that the current command reads, for client-side caching. */
+  get observer(): ReadObserver | null {
+    return this.#observer;
+  }
+
+  get isReplica(): boolean {
+    return this.#isReplica;
+  }
+
+  get monitoring(): boolean {
+    return this.server.monitor.has(this);
   }
 
   get closed(): boolean {
@@ -201,13 +201,16 @@ export class Session implements Client, OutputOwner, QueueOwner, IntakeOwner, Ba
     return this.multi.transaction !== null || this.inExec;
   }
 
+  get inExec(): boolean {
+    return this.multi.inExec;
+  }
+
   get isWatching(): boolean {
     return this.multi.watch !== null;
   }
 
   get subscribed(): boolean {
-    const { channels, patterns, shardChannels } = this.subscriptions;
-    return channels + patterns + shardChannels > 0;
+    return this.subscriptions.total > 0;
   }
 
   get blocked(): boolean {
@@ -216,7 +219,7 @@ export class Session implements Client, OutputOwner, QueueOwner, IntakeOwner, Ba
 
   get inputBytes(): number {
     const { buffered, start, end } = this.decoder;
-    return buffered + this.runningBytes + (this.backpressure.postponed ? end - start : 0);
+    return buffered + this.#runningBytes + (this.backpressure.postponed ? end - start : 0);
   }
 
   get outputBytes(): number {
@@ -233,7 +236,7 @@ export class Session implements Client, OutputOwner, QueueOwner, IntakeOwner, Ba
 
   get memory(): number {
     const queued = this.replies.bytes + this.multi.queuedBytes;
-    return this.inputBytes + queued + this.outputBytes + this.featureBytes;
+    return this.inputBytes + queued + this.outputBytes + this.#chargedBytes;
   }
 
   /** True if the client has half-closed the connection and none of its input is still queued. */
@@ -248,7 +251,7 @@ export class Session implements Client, OutputOwner, QueueOwner, IntakeOwner, Ba
   }
 
   get continuesPipeline(): boolean {
-    return this.commandsProcessed > this.#pipelineStart;
+    return this.activity.commandsProcessed > this.#pipelineStart;
   }
 
   get isInProcess(): boolean {
@@ -269,7 +272,7 @@ export class Session implements Client, OutputOwner, QueueOwner, IntakeOwner, Ba
 
   /** The reply slot of the write that is being applied. */
   get writeSlot(): number {
-    return this.#deferred?.entry.isPop === true ? this.#deferred.slot : this.proposalSlot;
+    return this.#deferred?.entry.isPop === true ? this.#deferred.slot : this.writeState.slot;
   }
 
   get hasRoom(): boolean {
@@ -286,12 +289,30 @@ export class Session implements Client, OutputOwner, QueueOwner, IntakeOwner, Ba
 
   /** A read of this connection need not wait for anything. */
   get canReadNow(): boolean {
-    return this.replies.length === 0 && (this.readOnlyMode || this.replies.isPassReadable);
+    return this.replies.length === 0 && (this.readMode.isLocal || this.replies.isPassReadable);
   }
 
   /** True if a command that is about to start goes through the log. */
   writes({ route }: CommandEntry): boolean {
     return route === 'write' || this.multi.transaction?.mayWrite === true;
+  }
+
+  select(db: number): void {
+    this.#db = db;
+  }
+
+  attachTracker(tracker: TrackingState | null): void {
+    this.#tracking = tracker;
+  }
+
+  becomeReplica(): void {
+    this.#isReplica = true;
+    this.replyMode.turn('off');
+    this.metadata.turn('noEvict', true);
+  }
+
+  chargeMemory(bytes: number): void {
+    this.#chargedBytes += bytes;
   }
 
   // Input.
@@ -305,7 +326,7 @@ export class Session implements Client, OutputOwner, QueueOwner, IntakeOwner, Ba
 
   #onData(chunk: Buffer): void {
     if (this.closed) return;
-    if (!this.hasUnfinishedInput) this.#pipelineStart = this.commandsProcessed;
+    if (!this.hasUnfinishedInput) this.#pipelineStart = this.activity.commandsProcessed;
     this.decoder.feed(chunk);
     this.#scheduleInput(chunk.length);
   }
@@ -322,7 +343,7 @@ export class Session implements Client, OutputOwner, QueueOwner, IntakeOwner, Ba
   }
 
   runInput(): void {
-    this.lastActiveAt = this.server.executor.now;
+    this.activity.touch(this.server.executor.now);
     if (this.backpressure.runs) this.#processInput();
     else if (!this.closed) this.#intake.updateFlow();
   }
@@ -330,7 +351,7 @@ export class Session implements Client, OutputOwner, QueueOwner, IntakeOwner, Ba
   #scheduleInput(bytes: number): void {
     const { stats, slices } = this.server;
     stats.bytesIn += bytes;
-    this.receivedBytes += bytes;
+    this.activity.noteInput(bytes);
     this.#wasLastReadFull = bytes % FULL_READ_BYTES === 0;
     if (this.lifecycle.delaysInput(this.decoder.buffered)) return;
     this.admitInput();
@@ -349,7 +370,7 @@ export class Session implements Client, OutputOwner, QueueOwner, IntakeOwner, Ba
   #onHalfClose(): void {
     this.lifecycle.noteEnd();
     this.server.arrivals.run();
-    this.lifecycle.isHalfClosed = true;
+    this.lifecycle.halfClose();
     if (this.#deferred === null) this.wake();
     else this.close('now');
   }
@@ -359,9 +380,7 @@ export class Session implements Client, OutputOwner, QueueOwner, IntakeOwner, Ba
     const { decoder, replies, server, backpressure } = this;
     replies.beginPass();
     while (backpressure.runs) {
-      if (backpressure.postponed) {
-        backpressure.postponed = false;
-      } else {
+      if (!backpressure.takePostponed()) {
         const found = decoder.next();
         if (found === NEED_MORE) break;
         if (found === PROTOCOL_ERROR) {
@@ -370,7 +389,7 @@ export class Session implements Client, OutputOwner, QueueOwner, IntakeOwner, Ba
         }
       }
       assert(this.#deferred === null, 'no command overtakes a deferred reply');
-      assert(this.optimisticRead === null, 'no command overtakes a write that is tried as a read');
+      assert(this.writeState.optimisticRead === null, 'no command overtakes an optimistic read');
       server.dispatch(this);
     }
     replies.endPass();
@@ -384,6 +403,23 @@ export class Session implements Client, OutputOwner, QueueOwner, IntakeOwner, Ba
     }
     this.send(new ErrorReply(this.decoder.fault));
     this.close('soon');
+  }
+
+  /** Call when a command starts, rather than waits or is queued by MULTI. */
+  beginCommand({ name, isRouted }: CommandEntry): void {
+    this.activity.noteCommand(name, isRouted);
+    this.#observer = this.#tracking === null ? null : this.#tracking.observerFor(name);
+  }
+
+  /** Runs the decoded request as a server command. */
+  runServerCommand(entry: CommandEntry): void {
+    const args = this.decoder.arguments();
+    const bytes = this.decoder.end - this.decoder.start;
+    this.#runningBytes = bytes;
+    const result = this.server.executor.runServerCommand(this, entry, args);
+    this.#runningBytes = 0;
+    if (result === DEFERRED) this.answerLater(entry, args, bytes);
+    else if (result !== NO_REPLY) this.replies.add(result);
   }
 
   // Pausing and resuming.
@@ -424,12 +460,22 @@ export class Session implements Client, OutputOwner, QueueOwner, IntakeOwner, Ba
     assert(this.#deferred !== null, 'a command waits for its answer');
     const { slot, entry, args, held } = this.#deferred;
     this.#deferred = null;
-    this.onUnblock = null;
+    this.#unblock = null;
     if (reply instanceof ErrorReply && entry.stats !== null) entry.stats.failed++;
     this.server.executor.noteRunTime(this, entry, micros, args);
     this.server.executor.noteSizes(this, entry, args, reply);
     this.server.executor.noteAction(this, entry, args, reply);
     this.replies.fill(slot, reply, held);
+  }
+
+  allowUnblock(end: Unblock): void {
+    this.#unblock = end;
+  }
+
+  unblock(how: 'timeout' | 'error'): boolean {
+    const end = this.#unblock;
+    end?.(how);
+    return end !== null;
   }
 
   holdReads(): () => void {
@@ -438,7 +484,7 @@ export class Session implements Client, OutputOwner, QueueOwner, IntakeOwner, Ba
 
   /** Fails the reads that wait for a read index. Call after failing the writes before them. */
   failReads(error: ErrorReply): void {
-    this.optimisticRead?.onFailed(error);
+    this.writeState.optimisticRead?.onFailed(error);
     this.replies.unreadable(this.replies.pass, error);
   }
 
@@ -478,14 +524,10 @@ export class Session implements Client, OutputOwner, QueueOwner, IntakeOwner, Ba
   /** Sends the reply of a command, unless the client has turned replies off. */
   send(reply: Reply): void {
     const shown = reply instanceof ErrorReply ? this.#handleErrorReply(reply) : reply;
-    if (this.replyMode === 'on') {
-      this.#append(shown);
-    } else {
-      if (reply instanceof SeveralReplies) this.#append(reply);
-      if (this.replyMode === 'skip') this.replyMode = 'on';
-    }
+    if (this.replyMode.admitReply()) this.#append(shown);
+    else if (reply instanceof SeveralReplies) this.#append(reply);
     if (this.server.writer !== this) this.#output.appendHeld();
-    if (this.closesAfterReply) this.close('soon');
+    if (this.#closesAfterReply) this.close('soon');
   }
 
   #handleErrorReply(error: ErrorReply): ErrorReply {
@@ -509,7 +551,7 @@ export class Session implements Client, OutputOwner, QueueOwner, IntakeOwner, Ba
   }
 
   chargeOutput(bytes: number): void {
-    this.server.slices.chargeOutput(this, bytes);
+    this.server.slices.chargeOutput(this.activity, bytes);
   }
 
   needsFlush(): void {
@@ -519,8 +561,8 @@ export class Session implements Client, OutputOwner, QueueOwner, IntakeOwner, Ba
   /** Hands the replies to the socket. */
   flush(): void {
     if (this.closed) return;
-    this.lastActiveAt = this.server.executor.now;
-    if (!this.lifecycle.closesWhenAnswered || !this.#isAnswered || this.repliesInDoubt > 0) {
+    this.activity.touch(this.server.executor.now);
+    if (!this.lifecycle.closesWhenAnswered || !this.#isAnswered || this.lifecycle.isInDoubt) {
       this.#output.flush();
       return;
     }
@@ -550,14 +592,14 @@ export class Session implements Client, OutputOwner, QueueOwner, IntakeOwner, Ba
 
   /** Restores the client's settings after `detach`. */
   inheritFrom(previous: Session): void {
-    this.name = previous.name;
-    this.libName = previous.libName;
-    this.libVersion = previous.libVersion;
-    this.protocol = previous.protocol;
-    this.db = previous.db;
-    this.loadWaitStartedAt = previous.loadWaitStartedAt;
-    this.readOnlyMode = previous.readOnlyMode;
-    this.shardAtReadOnly = previous.shardAtReadOnly;
+    this.metadata.inherit(previous.metadata);
+    this.readMode.inherit(previous.readMode);
+    this.replyMode.useProtocol(previous.replyMode.protocol);
+    this.#db = previous.db;
+  }
+
+  closeAfterReply(): void {
+    this.#closesAfterReply = true;
   }
 
   leaveAfterNextReply(): void {
@@ -584,7 +626,7 @@ export class Session implements Client, OutputOwner, QueueOwner, IntakeOwner, Ba
   check(now: number): void {
     const { timeout } = this.server.settings.values;
     const waits = this.#hasPendingReplies || this.subscribed || this.monitoring || this.isReplica;
-    if (timeout > 0 && !waits && now - this.lastActiveAt > timeout * 1000) {
+    if (timeout > 0 && !waits && now - this.activity.lastActiveAt > timeout * 1000) {
       this.close('now');
       return;
     }
@@ -630,7 +672,7 @@ export class Session implements Client, OutputOwner, QueueOwner, IntakeOwner, Ba
     this.#output.clear();
     this.replies.clear();
     this.#deferred = null;
-    this.onUnblock = null;
+    this.#unblock = null;
     this.multi.discard();
     this.server.sessionClosed(this);
   }

@@ -37,9 +37,9 @@ const FLAGS: readonly (readonly [letter: string, holds: (client: Client) => bool
   ['R', ({ tracking }) => tracking?.redirectBroken === true],
   ['B', ({ tracking }) => tracking?.mode === 'bcast'],
   ['U', (client) => client.local.startsWith('/')],
-  ['r', (client) => client.readOnlyMode],
-  ['e', (client) => client.noEvict],
-  ['T', (client) => client.noTouch],
+  ['r', (client) => client.readMode.isLocal],
+  ['e', (client) => client.metadata.noEvict],
+  ['T', (client) => client.metadata.noTouch],
 ];
 
 /** The flags that a CLIENT filter accepts. */
@@ -69,18 +69,18 @@ export function clientLine(client: Client, now: number): string {
   const hasOutput = outputBytes > 0;
   // Templates are several times faster than a list of fields, and all other clients wait meanwhile.
   return (
-    `id=${client.id} addr=${client.remote} laddr=${client.local} fd=-1 name=${client.name} ` +
-    `age=${toSeconds(now - client.connectedAt)} idle=${toSeconds(now - client.lastActiveAt)} ` +
-    `flags=${flagsOf(client)} capa=${client.followsRedirects ? 'r' : ''} db=${client.db} ` +
+    `id=${client.id} addr=${client.remote} laddr=${client.local} fd=-1 name=${client.metadata.name} ` +
+    `age=${toSeconds(now - client.connectedAt)} idle=${toSeconds(now - client.activity.lastActiveAt)} ` +
+    `flags=${flagsOf(client)} capa=${client.metadata.followsRedirects ? 'r' : ''} db=${client.db} ` +
     `sub=${channels} psub=${patterns} ssub=${shardChannels} ` +
     `multi=${client.inMulti ? multi.queuedCommands : -1} watch=${multi.watchedKeys} ` +
     `qbuf=${client.inputBytes} qbuf-free=0 argv-mem=0 multi-mem=${multi.queuedBytes} ` +
     `rbs=0 rbp=0 obl=0 oll=${hasOutput ? 1 : 0} omem=${outputBytes} tot-mem=${client.memory} ` +
-    `events=${hasOutput ? 'rw' : 'r'} cmd=${client.lastCommand || 'NULL'} ` +
+    `events=${hasOutput ? 'rw' : 'r'} cmd=${client.activity.lastCommand || 'NULL'} ` +
     `user=${escapeUserName(client.user.name)} redir=${client.tracking?.redirect ?? -1} ` +
-    `resp=${client.protocol} lib-name=${client.libName} lib-ver=${client.libVersion} ` +
-    `tot-net-in=${client.receivedBytes} tot-net-out=${client.sentBytes} ` +
-    `tot-cmds=${client.commandsProcessed}`
+    `resp=${client.replyMode.protocol} lib-name=${client.metadata.libName} lib-ver=${client.metadata.libVersion} ` +
+    `tot-net-in=${client.activity.receivedBytes} tot-net-out=${client.sentBytes} ` +
+    `tot-cmds=${client.activity.commandsProcessed}`
   );
 }
 

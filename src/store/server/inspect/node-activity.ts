@@ -95,18 +95,18 @@ export function nodeClients({ server }: Viewer): Omit<ClientsReport, 'missing'> 
   const all = Array.from(server.clients.values(), (client) => ({
     client,
     bytes: client.memory,
-    commands: client.commandsProcessed,
+    commands: client.activity.commandsProcessed,
   }));
   return {
     total: all.length,
     clients: busiestClients(all).map(({ client, bytes, commands }) => ({
       node,
       address: client.remote,
-      name: formatName(client.name, CLIENT_NAME_BYTES_MAX),
+      name: formatName(client.metadata.name, CLIENT_NAME_BYTES_MAX),
       user: formatName(client.user.name),
       commands,
-      last_command: client.lastCommand,
-      idle_ms: Math.max(0, Math.round(now - client.lastActiveAt)),
+      last_command: client.activity.lastCommand,
+      idle_ms: Math.max(0, Math.round(now - client.activity.lastActiveAt)),
       bytes,
     })),
   };

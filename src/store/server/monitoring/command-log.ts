@@ -56,7 +56,7 @@ export class CommandLog {
     value: number,
     client: {
       readonly remote: string;
-      readonly name: string;
+      readonly metadata: { readonly name: string };
       readonly user: { readonly name: string };
     },
     now: number,
@@ -69,7 +69,7 @@ export class CommandLog {
       value: Math.round(value),
       args: truncateArguments(args),
       remote: client.remote,
-      clientName: client.name,
+      clientName: client.metadata.name,
       user: client.user.name,
       db,
     });

@@ -2,7 +2,8 @@
 // total, which a standalone client needs. A Cluster client adds up the replies of all members, so
 // it must get the total from one of them and 0 from the others.
 
-import type { Client, ShardAtReadOnly } from '../client.js';
+import type { Client } from '../client.js';
+import type { ShardAtReadOnly } from '../client-state.js';
 import type { Server } from '../server.js';
 import { isInClusterMode } from '../sharding/cluster-view.js';
 
@@ -14,7 +15,8 @@ const MARKS_REPLICAS = /^(?:ioredis|node-redis|$)/;
 
 export function reportsSubscribersTo(client: Client, server: Server): boolean {
   if (!isInClusterMode(server)) return true;
-  const { libName, shardAtReadOnly, hasSentRoutedCommand } = client;
+  const { libName } = client.metadata;
+  const { shardAtReadOnly } = client.readMode;
   if (shardAtReadOnly !== null && libName.startsWith('ioredis')) {
     return standsInForPrimary(client, shardAtReadOnly, server);
   }
@@ -22,7 +24,7 @@ export function reportsSubscribersTo(client: Client, server: Server): boolean {
   if (shardAtReadOnly !== null) return false;
   if (MARKS_REPLICAS.test(libName)) return true;
   // GLIDE sends such commands only to a primary, so this member was the leader then.
-  return hasSentRoutedCommand && !libName.startsWith('Glide');
+  return client.activity.hasSentRoutedCommand && !libName.startsWith('Glide');
 }
 
 /**

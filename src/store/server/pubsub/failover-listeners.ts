@@ -10,7 +10,6 @@
 //   Lettuce     the pattern *                  reloads the topology; running commands finish
 
 import type { Client } from '../client.js';
-import { isHeliosProgram, libraryOf } from '../client-library.js';
 import type { Server } from '../server.js';
 import { PubSub } from './pubsub.js';
 
@@ -19,12 +18,13 @@ export const NEW_REPLICA = '+slave';
 /** Starts both the request and the report. */
 export const LEAVERS_REPORT = 'leaving-libraries ';
 
-export type LibraryFilter = (client: Pick<Client, 'name' | 'libName'>) => boolean;
+export type LibraryFilter = (client: Pick<Client, 'metadata'>) => boolean;
 
 /** The libraries of this node's listeners that leave. An empty name is an unknown library. */
 export function leaversReport(server: Server): string {
   const pubSub = PubSub.of(server);
-  const libraries = new Set([...pubSub.subscribersOf('channels', SWITCH_MASTER)].map(libraryOf));
+  const listeners = [...pubSub.subscribersOf('channels', SWITCH_MASTER)];
+  const libraries = new Set(listeners.map(({ metadata }) => metadata.library));
   libraries.delete('jedis');
   if (pubSub.subscribersOf('patterns', NEW_REPLICA).size > 0) libraries.add('node-redis');
   return LEAVERS_REPORT + JSON.stringify([...libraries]);
@@ -42,11 +42,11 @@ export async function findLeavers({ group }: Server): Promise<LibraryFilter | nu
   const libraries = new Set<string>();
   for (const id of [group.status().nodeId, ...group.peerRuns().keys()]) {
     const report = reports.get(id);
-    if (!report?.startsWith(LEAVERS_REPORT)) return (client) => !isHeliosProgram(client);
+    if (!report?.startsWith(LEAVERS_REPORT)) return ({ metadata }) => !metadata.isHeliosProgram;
     for (const name of JSON.parse(report.slice(LEAVERS_REPORT.length))) libraries.add(name);
   }
   if (libraries.size === 0) return null;
   // A library can be told not to name its data connections.
   libraries.add('');
-  return (client) => libraries.has(libraryOf(client)) && !isHeliosProgram(client);
+  return ({ metadata }) => libraries.has(metadata.library) && !metadata.isHeliosProgram;
 }

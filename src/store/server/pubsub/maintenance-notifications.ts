@@ -5,6 +5,7 @@ import { formatEndpoint } from '../../../config/endpoint.js';
 import { waitUntil } from '../../platform/wait-until.js';
 import { PushReply, type Reply } from '../../resp/reply.js';
 import type { Client } from '../client.js';
+import { perServer } from '../per-server.js';
 import type { Server } from '../server.js';
 import type { TopologyMember } from '../topology/topology.js';
 
@@ -17,8 +18,6 @@ const RECONNECT_WAIT_MS = 1000;
 /** The failover duration announced to clients. A failover usually takes one second. */
 const FAILOVER_SECONDS = 5;
 
-const byServer = new WeakMap<Server, MaintenanceNotifications>();
-
 export class MaintenanceNotifications {
   readonly #server: Server;
   /** Maps each subscribed client to whether it wants a new endpoint. */
@@ -26,14 +25,10 @@ export class MaintenanceNotifications {
   #sequence = 0;
   #failingOver = false;
 
-  static of(server: Server): MaintenanceNotifications {
-    return byServer.get(server)!;
-  }
+  static readonly of = perServer((server) => new MaintenanceNotifications(server));
 
-  constructor(server: Server) {
-    byServer.set(server, this);
+  private constructor(server: Server) {
     this.#server = server;
-    server.onClientClosed((client) => this.forget(client));
     server.topology.onLeader((leader) => {
       if (leader === null) this.#sendAll('FAILING_OVER', FAILOVER_SECONDS);
       else if (this.#failingOver) this.#sendAll('FAILED_OVER');
@@ -47,7 +42,7 @@ export class MaintenanceNotifications {
    * node that has announced a failover, although that node may be cut off.
    */
   tell(client: Client, wantsAddress: boolean): void {
-    if (!client.libName.startsWith('ioredis')) this.#clients.set(client, wantsAddress);
+    if (!client.metadata.libName.startsWith('ioredis')) this.#clients.set(client, wantsAddress);
   }
 
   forget(client: Client): void {
@@ -67,7 +62,7 @@ export class MaintenanceNotifications {
     let next = 0;
     for (const [client, wantsAddress] of this.#clients) {
       // node-redis renews its subscriptions after a disconnect, but not after a redirection.
-      if (client.subscribed && client.libName.startsWith('node-redis')) {
+      if (client.subscribed && client.metadata.libName.startsWith('node-redis')) {
         this.forget(client);
         continue;
       }
@@ -94,6 +89,7 @@ export class MaintenanceNotifications {
 
   /** Skips RESP2 clients, which cannot receive pushes. */
   #send(client: Client, name: string, ...more: readonly Reply[]): void {
-    if (client.protocol === 3) client.push(new PushReply([name, this.#sequence, ...more]));
+    if (client.replyMode.protocol === 3)
+      client.push(new PushReply([name, this.#sequence, ...more]));
   }
 }

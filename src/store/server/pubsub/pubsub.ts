@@ -7,8 +7,10 @@ import type { SubscriberView } from '../../commands/spec.js';
 import type { RemoteSubscribers } from '../../replica/group.js';
 import { PushReply, type Reply } from '../../resp/reply.js';
 import { SharedPush } from '../../resp/shared-push.js';
-import type { Client, SubscriptionCounts } from '../client.js';
+import type { Client } from '../client.js';
+import type { SubscriptionCounts } from '../client-state.js';
 import { LongWork } from '../long-work.js';
+import { perServer } from '../per-server.js';
 import type { Server } from '../server.js';
 import { followMigrations } from './migrated-channels.js';
 import { SubscriberSync } from './subscriber-sync.js';
@@ -22,8 +24,6 @@ const REPLY_TYPES = {
   shardChannels: { subscribe: 'ssubscribe', unsubscribe: 'sunsubscribe' },
 } as const;
 
-const byServer = new WeakMap<Server, PubSub>();
-
 export class PubSub implements SubscriptionCounts, SubscriberView {
   readonly #byKind = {
     channels: new Subscriptions(new Map<string, Set<Client>>()),
@@ -34,13 +34,11 @@ export class PubSub implements SubscriptionCounts, SubscriberView {
   readonly #allPatterns: Set<string>;
   readonly #remote: RemoteSubscribers;
   readonly #sync: SubscriberSync;
+  readonly #longWork: LongWork;
 
-  static of(server: Server): PubSub {
-    return byServer.get(server)!;
-  }
+  static readonly of = perServer((server) => new PubSub(server));
 
-  constructor(server: Server) {
-    byServer.set(server, this);
+  private constructor(server: Server) {
     const { machine, services } = server.group;
     const { subscribers } = services;
     this.#remote = subscribers;
@@ -49,10 +47,7 @@ export class PubSub implements SubscriptionCounts, SubscriberView {
     this.#sync = new SubscriberSync(server, this);
     subscribers.onChange = (kind, name) => this.#noteChange(kind, name);
     machine.setLiveSubscribers(this);
-    server.subscriptions = this;
-    server.onClientClosed((client) => {
-      if (client.subscribed) LongWork.of(server).do(this.leave(client), () => {});
-    });
+    this.#longWork = LongWork.of(server);
     server.onGap(() => this.#closeAll(server));
     followMigrations(server, this);
     machine.on('publish', (channel, message, toShard) => {
@@ -115,13 +110,23 @@ export class PubSub implements SubscriptionCounts, SubscriberView {
     }
   }
 
+  /** Call when a connection has closed. */
+  forget(client: Client): void {
+    if (client.subscribed) this.#longWork.do(this.leave(client), () => {});
+  }
+
+  /** Call before a script, or a transaction with one, is given to the group. */
+  beforeScript(): void {
+    this.#sync.writeCounts();
+  }
+
   #remove(client: Client, kind: SubscriptionKind, name: string): void {
     if (this.#byKind[kind].remove(client, name)) this.#updateCounts(client, kind, name);
   }
 
   #updateCounts(client: Client, kind: SubscriptionKind, name: string): void {
     const subscriptions = this.#byKind[kind];
-    client.subscriptions[kind] = subscriptions.countOf(client);
+    client.subscriptions.update(kind, subscriptions.countOf(client));
     this.#remote.changed(kind, name, subscriptions.byName.get(name)?.size ?? 0);
     this.#noteChange(kind, name);
   }

@@ -49,11 +49,10 @@ export class SubscriberSync {
 
   #markStale(kind: SubscriberKind, name: string): void {
     this.#stale.getOrInsertComputed(kind, () => new Set()).add(name);
-    this.#server.beforeScript = this.#writeCounts;
   }
 
-  readonly #writeCounts = (): void => {
-    this.#server.beforeScript = null;
+  writeCounts(): void {
+    if (this.#stale.size === 0) return;
     const isTableCurrent = this.#pendingWrites === 0;
     let rows: CountRow[] = [];
     let bytes = 0;
@@ -70,7 +69,7 @@ export class SubscriberSync {
     }
     this.#stale.clear();
     if (rows.length > 0) this.#write(rows);
-  };
+  }
 
   #write(rows: readonly CountRow[]): void {
     this.#pendingWrites++;

@@ -26,7 +26,7 @@ export class Subscriptions<N extends NameIndex<Set<Client>> = NameIndex<Set<Clie
     const subscribers = this.byName.get(name);
     if (subscribers === undefined) this.byName.set(name, new Set([client]));
     else subscribers.add(client);
-    client.featureBytes += name.length + SUBSCRIPTION_BYTES;
+    client.chargeMemory(name.length + SUBSCRIPTION_BYTES);
     return true;
   }
 
@@ -37,7 +37,7 @@ export class Subscriptions<N extends NameIndex<Set<Client>> = NameIndex<Set<Clie
     const subscribers = this.byName.get(name)!;
     subscribers.delete(client);
     if (subscribers.size === 0) this.byName.delete(name);
-    client.featureBytes -= name.length + SUBSCRIPTION_BYTES;
+    client.chargeMemory(-(name.length + SUBSCRIPTION_BYTES));
     return true;
   }
 

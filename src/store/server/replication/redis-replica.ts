@@ -43,7 +43,7 @@ export class RedisReplica implements ReplicaStatus {
   gone = false;
   /** Monotonic time of its last acknowledgement or keepalive, ms. */
   heardAt: number;
-  /** `client.receivedBytes` at the last liveness check. */
+  /** `client.activity.receivedBytes` at the last liveness check. */
   #receivedBytes = 0;
   readonly #usesPsync: boolean;
   /** Stream data buffered during the RDB transfer; null before and after it. */
@@ -77,8 +77,8 @@ export class RedisReplica implements ReplicaStatus {
    * Clients of the older SYNC command never acknowledge, so they never time out.
    */
   hasTimedOut(now: number, timeoutMs: number): boolean {
-    if (this.client.receivedBytes > this.#receivedBytes) this.heardAt = now;
-    this.#receivedBytes = this.client.receivedBytes;
+    if (this.client.activity.receivedBytes > this.#receivedBytes) this.heardAt = now;
+    this.#receivedBytes = this.client.activity.receivedBytes;
     return this.state === 'online' && this.#usesPsync && now - this.heardAt > timeoutMs;
   }
 
@@ -144,7 +144,7 @@ export class RedisReplica implements ReplicaStatus {
 
   #addBufferedBytes(bytes: number): void {
     this.#bufferedBytes += bytes;
-    this.client.featureBytes += bytes;
+    this.client.chargeMemory(bytes);
   }
 
   /** Aborts a full resync with an error, which the replica logs. */

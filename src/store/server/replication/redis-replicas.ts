@@ -112,7 +112,7 @@ export class RedisReplicas implements Replication {
     }
     this.#startRecording();
     this.#flush();
-    Object.assign(client, { isReplica: true, replyMode: 'off', noEvict: true });
+    client.becomeReplica();
     this.#replicas.set(client, replica);
     const missing = from?.id === this.id ? this.#stream.after(from.offset) : null;
     if (missing === null) void this.#runFullSyncs();
@@ -125,7 +125,7 @@ export class RedisReplicas implements Replication {
     const libraries = this.#server.group.machine.scripting?.functions.libraries ?? [];
     const wanted = options.contents === 'functions' ? libraries : [];
     const file = functionsRdb(wanted.map(({ code }) => code));
-    Object.assign(client, { isReplica: true, replyMode: 'off' });
+    client.becomeReplica();
     replica.begin(this.id, this.offset);
     client.sendBytes([Buffer.from(`$${file.length}\r\n`), file]);
     client.close('soon');

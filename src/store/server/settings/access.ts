@@ -11,7 +11,7 @@ import type { Settings } from './settings.js';
 interface ClientOrigin {
   /** `address:port`. */
   readonly remote: string;
-  readonly givenHash: string;
+  readonly auth: { readonly givenHash: string };
 }
 
 const NOT_AN_OPERATOR = new ErrorReply(
@@ -110,6 +110,6 @@ export function isLocal(remote: string): boolean {
  * Refuses membership, user and password changes from a remote client that gave no password. ACLs
  * alone are not enough, because anyone can be the default user while it has no password.
  */
-export function operatorRefusal({ remote, givenHash }: ClientOrigin): ErrorReply | null {
-  return givenHash !== '' || isLocal(remote) ? null : NOT_AN_OPERATOR;
+export function operatorRefusal({ remote, auth }: ClientOrigin): ErrorReply | null {
+  return auth.givenHash !== '' || isLocal(remote) ? null : NOT_AN_OPERATOR;
 }

@@ -62,7 +62,7 @@ export function forwardChange(
   onEnd: (reply: Reply) => void,
 ): void {
   void new ChangeForwarder(Shards.of(server)!, client, commands).run().then((reply) => {
-    client.lastWriteIndex = server.group.appliedIndex;
+    client.activity.noteWrite(server.group.appliedIndex);
     onEnd(reply);
   });
 }

@@ -32,14 +32,14 @@ export class TrackedPrefixes {
     }
     if (prefix.clients.has(client)) return;
     prefix.clients.add(client);
-    client.featureBytes += text.length + PREFIX_OVERHEAD_BYTES;
+    client.chargeMemory(text.length + PREFIX_OVERHEAD_BYTES);
   }
 
   remove(text: string, client: Client): void {
     const prefixes = this.#byLength.get(text.length)!;
     const prefix = prefixes.get(text)!;
     prefix.clients.delete(client);
-    client.featureBytes -= text.length + PREFIX_OVERHEAD_BYTES;
+    client.chargeMemory(-(text.length + PREFIX_OVERHEAD_BYTES));
     if (prefix.clients.size > 0) return;
     this.#changedPrefixes.delete(prefix);
     prefixes.delete(text);

@@ -9,6 +9,7 @@ import type { ReadObserver } from '../../machine/machine.js';
 import { PushReply } from '../../resp/reply.js';
 import { SharedPush } from '../../resp/shared-push.js';
 import type { Client, TrackingState } from '../client.js';
+import { perServer } from '../per-server.js';
 import type { Server, TrackingCounts } from '../server.js';
 import { TrackedKeys } from './tracked-keys.js';
 import { TrackedPrefixes } from './tracked-prefixes.js';
@@ -42,6 +43,10 @@ class Tracker implements TrackingState {
     this.#observer = observer;
   }
 
+  markNextCommand(): void {
+    this.caching = true;
+  }
+
   observerFor(command: string): ReadObserver | null {
     const { caching, mode } = this;
     // CLIENT CACHING is for the next command, or for the whole transaction if that is MULTI.
@@ -51,8 +56,6 @@ class Tracker implements TrackingState {
     return isObserved ? this.#observer : null;
   }
 }
-
-const byServer = new WeakMap<Server, Tracking>();
 
 export class Tracking implements KeyspaceListener, TrackingCounts {
   readonly #server: Server;
@@ -66,15 +69,10 @@ export class Tracking implements KeyspaceListener, TrackingCounts {
   readonly #clientsByNumber: (Client | undefined)[] = [];
   #isTrimming = false;
 
-  static of(server: Server): Tracking {
-    return byServer.get(server)!;
-  }
+  static readonly of = perServer((server) => new Tracking(server));
 
-  constructor(server: Server) {
-    byServer.set(server, this);
+  private constructor(server: Server) {
     this.#server = server;
-    server.tracking = this;
-    server.onClientClosed((client) => this.stop(client));
     server.settings.onChange(() => this.#trimLater());
     server.onGap(() => {
       for (const client of [...this.#trackers.keys()]) client.close('soon');
@@ -112,14 +110,14 @@ export class Tracking implements KeyspaceListener, TrackingCounts {
     const tracker = new Tracker({ ...options, prefixes }, number, observer);
     tracker.caching = old?.caching ?? false;
     this.#trackers.set(client, tracker);
-    client.tracking = tracker;
+    client.attachTracker(tracker);
   }
 
   stop(client: Client): void {
     const tracker = this.#trackers.get(client);
     if (tracker === undefined) return;
     this.#trackers.delete(client);
-    client.tracking = null;
+    client.attachTracker(null);
     this.#clientsByNumber[tracker.number] = undefined;
     for (const prefix of tracker.prefixes) this.#prefixes.remove(prefix, client);
     if (this.#trackers.size > 0) return;
@@ -224,14 +222,15 @@ export class Tracking implements KeyspaceListener, TrackingCounts {
       // An earlier push in this loop may have disconnected the client.
       if (redirect === undefined) continue;
       const receiver = redirect === 0 ? client : this.#server.clients.get(redirect);
-      if (receiver === undefined) notifyBrokenRedirect(client, redirect);
-      else if (receiver.protocol === 3) receiver.pushShared(push);
+      if (receiver === undefined) this.#notifyBrokenRedirect(client, redirect);
+      else if (receiver.replyMode.protocol === 3) receiver.pushShared(push);
       else if (redirect !== 0 && receiver.subscribed) receiver.pushShared(message);
     }
   }
-}
 
-function notifyBrokenRedirect(client: Client, redirect: number): void {
-  client.tracking!.redirectBroken = true;
-  if (client.protocol === 3) client.push(new PushReply(['tracking-redir-broken', redirect]));
+  #notifyBrokenRedirect(client: Client, redirect: number): void {
+    this.#trackers.get(client)!.redirectBroken = true;
+    if (client.replyMode.protocol === 3)
+      client.push(new PushReply(['tracking-redir-broken', redirect]));
+  }
 }

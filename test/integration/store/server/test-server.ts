@@ -3,24 +3,20 @@
 import { tcp } from '../../../../src/platform/network/net.js';
 import { systemProcess } from '../../../../src/platform/process.js';
 import { systemClock } from '../../../../src/platform/time/clock.js';
-import { Rng } from '../../../../src/store/base/rng.js';
 import { Catalogue } from '../../../../src/store/commands/catalogue.js';
 import { dataRows } from '../../../../src/store/commands/registry.js';
 import type { LuaInterpreter } from '../../../../src/store/lua/lua-vm.js';
 import { followUsers } from '../../../../src/store/server/acl/user-connections.js';
-import { BlockedClients } from '../../../../src/store/server/blocking/blocked-clients.js';
+import type { BlockedClients } from '../../../../src/store/server/blocking/blocked-clients.js';
 import type { ServerCommand } from '../../../../src/store/server/command.js';
 import { allCommands, serverRows } from '../../../../src/store/server/commands/registry.js';
 import { followSharedSettings } from '../../../../src/store/server/configuration/shared-settings.js';
 import { listen } from '../../../../src/store/server/connection/io/listener.js';
-import { UnsentPops } from '../../../../src/store/server/connection/pops/unsent-pops.js';
+import type { UnsentPops } from '../../../../src/store/server/connection/pops/unsent-pops.js';
 import { RespServer } from '../../../../src/store/server/connection/resp-server.js';
 import { Instruments } from '../../../../src/store/server/monitoring/instruments.js';
-import { KeyspaceNotifications } from '../../../../src/store/server/pubsub/keyspace-notifications.js';
-import { MaintenanceNotifications } from '../../../../src/store/server/pubsub/maintenance-notifications.js';
-import { PubSub } from '../../../../src/store/server/pubsub/pubsub.js';
+import type { ActionListener } from '../../../../src/store/server/server.js';
 import type { Settings } from '../../../../src/store/server/settings/settings.js';
-import { Tracking } from '../../../../src/store/server/tracking/tracking.js';
 import { settingsOf } from '../../../harness/settings.js';
 import { FakeGroup } from '../../../unit/store/server/fake-group.js';
 
@@ -32,6 +28,7 @@ export interface TestServer {
   readonly settings: Settings;
   readonly port: number;
   readonly warnings: string[];
+  readonly actionListeners: ActionListener[];
   close(): Promise<void>;
 }
 
@@ -50,6 +47,8 @@ export function makeServer(
     replicationId: '0'.repeat(40),
     configFile: '',
   };
+  const actionListeners: ActionListener[] = [];
+  const absence = { msSinceEnd: () => Infinity, msSinceUnnoticedEnds: () => Infinity };
   const server = new RespServer({
     clock,
     group,
@@ -60,21 +59,20 @@ export function makeServer(
     seed: 1,
     shutdown: () => {},
     warn: (message) => warnings.push(message),
+    features: { absence, awaitWrites: async () => {}, fairnessSeed: 1 },
+    onAction: (...action) => {
+      for (const listener of actionListeners) listener(...action);
+    },
   });
-  const neverAbsent = { msSinceEnd: () => Infinity, msSinceUnnoticedEnds: () => Infinity };
-  const unsentPops = new UnsentPops(server, neverAbsent);
-  const blocked = new BlockedClients(server, new Rng(1), unsentPops.returns);
-  new Tracking(server);
+  const { blocked, unsentPops } = server.features!;
   followUsers(server);
-  new MaintenanceNotifications(server);
   group.onBatch = () => {
     blocked.serve();
     server.flushOutputs();
     unsentPops.endTurn();
   };
-  new KeyspaceNotifications(server, new PubSub(server));
   followSharedSettings(server);
-  return { group, server, blocked, unsentPops, settings, warnings };
+  return { group, server, blocked, unsentPops, settings, warnings, actionListeners };
 }
 
 /** A server over a fake group, on a free loopback port. */

@@ -4,7 +4,15 @@ import type { ProcessInfo } from '../../../../src/platform/process.js';
 import type { Clock, Timer } from '../../../../src/platform/time/clock.js';
 import { Users } from '../../../../src/store/machine/acl/users.js';
 import { ErrorReply, type Reply } from '../../../../src/store/resp/reply.js';
-import type { Client, SubscriptionCounts } from '../../../../src/store/server/client.js';
+import type { Client, Unblock } from '../../../../src/store/server/client.js';
+import {
+  Activity,
+  ClientAuth,
+  ClientMetadata,
+  ClientSubscriptions,
+  ReadMode,
+  ReplyMode,
+} from '../../../../src/store/server/client-state.js';
 import { isServerCommand, type ServerResult } from '../../../../src/store/server/command.js';
 import { allCommands } from '../../../../src/store/server/commands/registry.js';
 import { Gates } from '../../../../src/store/server/gates.js';
@@ -12,9 +20,8 @@ import { BalancerChecks } from '../../../../src/store/server/health/balancer-che
 import { Readiness } from '../../../../src/store/server/health/readiness.js';
 import { Instruments } from '../../../../src/store/server/monitoring/instruments.js';
 import { ServerStats } from '../../../../src/store/server/monitoring/stats.js';
-import { MaintenanceNotifications } from '../../../../src/store/server/pubsub/maintenance-notifications.js';
 import { PubSub } from '../../../../src/store/server/pubsub/pubsub.js';
-import type { Server, TrackingCounts } from '../../../../src/store/server/server.js';
+import type { Server } from '../../../../src/store/server/server.js';
 import { Access } from '../../../../src/store/server/settings/access.js';
 import { MasterNames } from '../../../../src/store/server/topology/master-names.js';
 import { MemberWatch } from '../../../../src/store/server/topology/member-watch.js';
@@ -83,7 +90,7 @@ export class FakeClock implements Clock {
   }
 }
 
-const USERS = new Users(allCommands);
+const ACCESS = new Access(new Users(allCommands), settingsOf());
 
 export class FakeClient implements Client {
   readonly multi: Client['multi'] = this;
@@ -94,51 +101,42 @@ export class FakeClient implements Client {
   readonly remote: string;
   readonly local = '127.0.0.1:6379';
   readonly connectedAt = NOW - 5000;
-  lastActiveAt = NOW - 1000;
-  receivedBytes = 0;
+  readonly auth: ClientAuth;
+  readonly metadata = new ClientMetadata();
+  readonly readMode = new ReadMode('linearizable');
+  readonly replyMode = new ReplyMode();
+  readonly activity = new Activity(NOW - 1000, 0);
+  readonly subscriptions = new ClientSubscriptions();
   sentBytes = 0;
-  name = '';
-  libName = '';
-  libVersion = '';
   db = 0;
-  protocol: 2 | 3 = 2;
-  user = USERS.default;
-  authenticated = true;
-  givenHash = '';
-  lastCommand = 'client|list';
-  noEvict = false;
-  noTouch = false;
-  followsRedirects = false;
-  readOnlyMode = false;
-  shardAtReadOnly = null;
-  hasSentRoutedCommand = false;
-  replyMode: 'on' | 'off' | 'skip' = 'on';
   monitoring = false;
   isReplica = false;
   closesAfterReply = false;
   readonly isHeld = false;
-  commandsProcessed = 0;
-  featureBytes = 0;
-  meanMicros = 0;
   inMulti = false;
   inExec = false;
   queuedCommands = 0;
   queuedBytes = 0;
   watchedKeys = 0;
-  subscriptions = { channels: 0, patterns: 0, shardChannels: 0 };
   tracking = null;
   blocked = false;
-  lastWriteIndex = 0;
   inputBytes = 0;
   outputBytes = 0;
-  onUnblock: ((how: 'timeout' | 'error') => void) | null = null;
+  #unblock: Unblock | null = null;
   /** Replies given through `resolve`, and how it was closed. */
   readonly resolved: Reply[] = [];
   closed: 'soon' | 'now' | null = null;
 
-  constructor(id: number, remote = `127.0.0.1:${40_000 + id}`) {
+  constructor(id: number, remote = `127.0.0.1:${40_000 + id}`, access = ACCESS) {
     this.id = id;
     this.remote = remote;
+    this.auth = new ClientAuth(access, { authenticated: true });
+    this.auth.logIn(access.users.default, '');
+    this.activity.noteQueued('client|list');
+  }
+
+  get user(): Client['user'] {
+    return this.auth.user;
   }
 
   get memory(): number {
@@ -146,14 +144,39 @@ export class FakeClient implements Client {
   }
 
   get subscribed(): boolean {
-    return Object.values(this.subscriptions).some((count) => count > 0);
+    return this.subscriptions.total > 0;
   }
 
   resolve(reply: Reply): void {
     this.resolved.push(reply);
-    this.onUnblock = null;
+    this.#unblock = null;
   }
 
+  allowUnblock(end: Unblock): void {
+    this.#unblock = end;
+  }
+
+  unblock(how: 'timeout' | 'error'): boolean {
+    const end = this.#unblock;
+    end?.(how);
+    return end !== null;
+  }
+
+  select(db: number): void {
+    this.db = db;
+  }
+
+  closeAfterReply(): void {
+    this.closesAfterReply = true;
+  }
+
+  becomeReplica(): void {
+    this.isReplica = true;
+  }
+
+  runInExec = <T>(run: () => T): T => run();
+  attachTracker(): void {}
+  chargeMemory(): void {}
   push(): void {}
   leaveAfterNextReply(): void {}
   holdReads = () => (): void => {};
@@ -214,7 +237,7 @@ export class FakeServer implements Server {
   readonly members = new MemberWatch(this.group, this.clock);
   readonly masterNames = new MasterNames(this.group.reports);
   readonly topology = new Topology(this.group, this.clock, this.settings);
-  subscriptions: SubscriptionCounts;
+  readonly subscriptions = { channels: 3, patterns: 1, shardChannels: 0 };
   replication: Server['replication'] = null;
   readonly clients = new Map<number, FakeClient>();
   readonly commands = allCommands;
@@ -225,7 +248,7 @@ export class FakeServer implements Server {
     bytesIn: 2048,
     bytesOut: 4096,
   });
-  tracking: TrackingCounts = new Tracking(this);
+  readonly tracking: Tracking = Tracking.of(this);
   backups = null;
   waits = { keys: 0, groupKeys: 0 };
   readonly gates = new Gates(this.clock, { release: () => {}, onChange: () => {} });
@@ -233,24 +256,17 @@ export class FakeServer implements Server {
   tooFewReplicas = null;
   redirects = false;
   writer: Client | null = null;
-  onCommand = null;
-  onAction = null;
-  onWait = null;
-  awaited: Server['awaited'] = null;
-  beforeScript: Server['beforeScript'] = null;
-  pushes = null;
   readonly shutdowns: { save: boolean }[] = [];
 
   constructor() {
     this.group.now = () => this.clock.now();
     this.stats.errors.set('ERR', 2);
-    new PubSub(this);
-    new MaintenanceNotifications(this);
-    this.subscriptions = { channels: 3, patterns: 1, shardChannels: 0 };
+    PubSub.of(this);
   }
 
   onClientClosed(): void {}
   onGap(): void {}
+  onAction(): void {}
 
   flushOutputs(): void {}
 
@@ -259,8 +275,7 @@ export class FakeServer implements Server {
   }
 
   connect(remote?: string): FakeClient {
-    const client = new FakeClient(this.clients.size + 1, remote);
-    client.user = this.access.users.default;
+    const client = new FakeClient(this.clients.size + 1, remote, this.access);
     this.clients.set(client.id, client);
     return client;
   }

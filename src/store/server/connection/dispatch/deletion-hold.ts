@@ -12,8 +12,8 @@ const released = new WeakSet<Session>();
 /** True if the command that is being dispatched was postponed. */
 export function postponesDeletion(session: Session, entry: CommandEntry): boolean {
   const { server, backpressure, db } = session;
-  const { awaited } = server;
-  if (released.delete(session) || awaited === null || awaited.isEmpty) return false;
+  const awaited = server.features?.blocked.awaited;
+  if (released.delete(session) || awaited === undefined || awaited.isEmpty) return false;
   const keys = deletedKeys(session, entry).filter((key) => awaited.mayBeAwaited(db, key));
   if (keys.length === 0) return false;
   // The push may be among the connection's pending writes.

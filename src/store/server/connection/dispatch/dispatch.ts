@@ -13,7 +13,6 @@ import type { RequestDecoder } from '../../../resp/decoder.js';
 import { ErrorReply, QUEUED, type Reply } from '../../../resp/reply.js';
 import { encodeCommand } from '../../../resp/request.js';
 import { recordDenial } from '../../acl/denials.js';
-import { DEFERRED, NO_REPLY } from '../../command.js';
 import type { GateName } from '../../gates.js';
 import { forwardChange, forwardsChanges } from '../../sharding/forwarding.js';
 import { HOLD } from '../io/backpressure.js';
@@ -76,7 +75,7 @@ export function dispatch(session: Session): void {
     refuseHttp(session);
     return;
   }
-  if (server.readiness.loading && entry !== null && isLoggedIn(session)) {
+  if (server.readiness.loading && entry !== null && session.auth.admit()) {
     const outcome = waitsForData(session, entry);
     if (outcome === 'waits') session.backpressure.waitAt('loading');
     else if (outcome !== null) reject(session, entry, outcome);
@@ -101,7 +100,7 @@ export function dispatch(session: Session): void {
     if (gate === 'drain') session.lifecycle.leave();
     return;
   }
-  const stale = session.readOnlyMode ? checkStaleness(session, entry!) : null;
+  const stale = session.readMode.isLocal ? checkStaleness(session, entry!) : null;
   if (stale === null) routeCommand(session, entry!);
   else if (stale === 'waits') session.backpressure.waitAt('staleness');
   else reject(session, entry, stale);
@@ -121,25 +120,21 @@ function routeCommand(session: Session, entry: CommandEntry): void {
     session.backpressure.postpone(HOLD.ORDER);
     return;
   }
-  const isLong = session.meanMicros > SLOW_CLIENT_MICROS;
+  const isLong = session.activity.meanMicros > SLOW_CLIENT_MICROS;
   if ((isLong || server.slices.over) && !admitToSlice(session, entry)) return;
   const { deletesKeys } = (route === 'exec' && session.multi.transaction) || entry.row;
   if (deletesKeys && postponesDeletion(session, entry)) return;
-  session.lastCommand = entry.name;
-  session.commandsProcessed++;
-  if (entry.isRouted) session.hasSentRoutedCommand = true;
-  const { tracking } = session;
-  session.observer = tracking === null ? null : tracking.observerFor(entry.name);
-  const { onCommand } = server;
+  session.beginCommand(entry);
+  const { monitor } = server;
   // MONITOR shows a script before the commands that it calls.
-  const isShown = onCommand !== null && entry.isShown;
-  if (isShown && entry.runsScript) onCommand(session, request.arguments());
+  const isShown = monitor.isActive && entry.isShown;
+  if (isShown && entry.runsScript) monitor.showCommand(session, request.arguments());
   if (waiting !== null) dispatchBlocking(session, entry, waiting);
   else if (forwards) dispatchForward(session, entry);
   else if (route === 'write') dispatchWrite(session, entry);
   else if (route === 'read') dispatchRead(session, entry);
   else HANDLERS[route](session, entry);
-  if (isShown && !entry.runsScript) onCommand(session, request.arguments());
+  if (isShown && !entry.runsScript) monitor.showCommand(session, request.arguments());
   // Do not queue more behind a slow read: all reads ahead of a write run at once when it applies.
   // Slow writes have a budget instead, so that a pipeline does not need a commit for each.
   if (isLong && route !== 'write' && replies.length > 0) session.backpressure.hold(HOLD.ORDER);
@@ -158,8 +153,8 @@ function admitToSlice(session: Session, entry: CommandEntry): boolean {
   const runsHere = reads
     ? session.canReadNow
     : entry.server !== null && !session.backpressure.readsRefused;
-  if (writes && slices.admitsWrite(session)) return true;
-  if (!writes && (!runsHere || slices.admits(session, entry.fast))) return true;
+  if (writes && slices.admitsWrite(session.activity)) return true;
+  if (!writes && (!runsHere || slices.admits(session.activity, entry.fast))) return true;
   if (session.backpressure.readsRefused && !writes) {
     reject(session, entry, HALF_CLOSED);
   } else {
@@ -179,7 +174,7 @@ function awaitsReplies(session: Session, entry: CommandEntry): boolean {
 /** The arguments if this is a blocking command; otherwise null. */
 function blockingArguments(session: Session, entry: CommandEntry): string[] | null {
   const { server, decoder: request } = session;
-  if (server.onWait === null) return null;
+  if (server.features === null) return null;
   const { keyspace, time } = server.group.machine;
   const args = request.arguments();
   try {
@@ -195,7 +190,7 @@ function refusalOf(session: Session, entry: CommandEntry | null): ErrorReply | n
   const { server, decoder: request } = session;
   if (entry === null) return unknownCommand(server, request);
   if (!arityMatches(entry, request.count)) return wrongArity(entry.name);
-  if (!session.authenticated && !entry.noAuth && needsPassword(session)) return NO_AUTH;
+  if (!entry.noAuth && !session.auth.admit()) return NO_AUTH;
   if (session.multi.transaction !== null && entry.noMulti) return NOT_IN_MULTI;
   if (session.user.permissions !== null) {
     const denied = denialOf(session, entry);
@@ -213,20 +208,10 @@ function refusalOf(session: Session, entry: CommandEntry | null): ErrorReply | n
   if (entries.outOfMemory && deniedWithoutMemory(session, entry)) return OUT_OF_MEMORY;
   const noSpace = refusalForDiskSpace(group, session.db, session.multi.transaction, entry, request);
   if (noSpace !== null) return noSpace;
-  if (!entry.whileSubscribed && session.protocol === 2 && session.subscribed) {
+  if (!entry.whileSubscribed && session.replyMode.protocol === 2 && session.subscribed) {
     return notWhileSubscribed(entry.name);
   }
   return null;
-}
-
-function isLoggedIn(session: Session): boolean {
-  return session.authenticated || !needsPassword(session);
-}
-
-/** An unauthenticated connection gains access once the password is removed. */
-function needsPassword(session: Session): boolean {
-  session.authenticated = session.server.access.isOpen;
-  return !session.authenticated;
 }
 
 /** The error for a command that the user of the connection may not run, or null. */
@@ -293,7 +278,7 @@ function reject(session: Session, entry: CommandEntry | null, error: ErrorReply)
     abortExec(session, error);
     return;
   }
-  if (session.multi.transaction !== null) session.multi.transaction.failed = true;
+  session.multi.failTransaction();
   session.replies.add(error);
 }
 
@@ -322,7 +307,7 @@ function holdingGate(session: Session, entry: CommandEntry): GateName | null {
 
 function queueInTransaction(session: Session, entry: CommandEntry, transaction: Transaction): void {
   const { server, decoder: request } = session;
-  session.lastCommand = entry.name;
+  session.activity.noteQueued(entry.name);
   const moved = withClusterTimes(server, entry, request);
   const { chunk, start, end } = moved ?? request;
   if (transaction.failed || transaction.queue(entry, chunk, start, end)) {
@@ -338,11 +323,12 @@ function dispatchRead(session: Session, entry: CommandEntry): void {
   const { server, decoder: request } = session;
   const args = request.arguments();
   const task = session.observer === null ? null : observedRead(session, entry, args);
-  const { db, readOnlyMode } = session;
+  const { db } = session;
+  const { isLocal } = session.readMode;
   if (session.canReadNow) {
     session.send(task === null ? server.executor.read(session, entry, args, db, true) : task());
   } else {
-    session.replies.addRead(entry, args, db, readOnlyMode, request.end - request.start, task);
+    session.replies.addRead(entry, args, db, isLocal, request.end - request.start, task);
   }
 }
 
@@ -369,7 +355,7 @@ function dispatchWrite(session: Session, entry: CommandEntry): void {
   const { chunk, start, end } = withClusterTimes(server, entry, request) ?? request;
   const proposal = new Proposal(session, entry, chunk, start, end, db, db, 0, null);
   if (entry.mayOnlyRead && tryAsRead(proposal, request)) return;
-  if (entry.runsScript) server.beforeScript?.();
+  if (entry.runsScript) server.features?.pubsub.beforeScript();
   server.group.write(proposal);
   reportPushes(proposal, request);
 }
@@ -399,7 +385,8 @@ function writeRefusal(
 
 /** A script that may write runs as a read while writes are refused. */
 function runWithoutWrites(session: Session, { name }: CommandEntry): void {
-  const { server, decoder: request, db, readOnlyMode } = session;
+  const { server, decoder: request, db } = session;
+  const { isLocal } = session.readMode;
   const entry = server.table.named(`${name}_ro`);
   const args = request.arguments();
   const run = (): Reply => {
@@ -407,7 +394,7 @@ function runWithoutWrites(session: Session, { name }: CommandEntry): void {
     return wouldWrite(reply) ? server.tooFewReplicas! : reply;
   };
   if (session.canReadNow) session.send(run());
-  else session.replies.addRead(entry, args, db, readOnlyMode, request.end - request.start, run);
+  else session.replies.addRead(entry, args, db, isLocal, request.end - request.start, run);
 }
 
 /** The request with its Unix times converted to cluster time; null if nothing changes. */
@@ -439,17 +426,11 @@ function dispatchBlocking(session: Session, entry: CommandEntry, args: readonly 
   const { profiler } = server.executor;
   if (profiler.isActive) profiler.record(session, entry.row, args, session.db, 0);
   session.answerLater(entry, args, request.end - request.start + args.length * WAITER_BYTES);
-  server.onWait!(session, entry.data!, args);
+  server.features!.blocked.block(session, entry.data!, args);
 }
 
 function dispatchServer(session: Session, entry: CommandEntry): void {
-  const { server, decoder: request } = session;
-  const args = request.arguments();
-  session.runningBytes = request.end - request.start;
-  const result = server.executor.runServerCommand(session, entry, args);
-  session.runningBytes = 0;
-  if (result === DEFERRED) session.answerLater(entry, args, request.end - request.start);
-  else if (result !== NO_REPLY) session.replies.add(result);
+  session.runServerCommand(entry);
 }
 
 /** Guards against cross-protocol attacks: a web page can make a browser send HTTP to this port. */

@@ -78,7 +78,7 @@ export class Executor {
     const command = entry.data!;
     const reusesTime = follows && this.#lastReadEnd !== 0;
     const started = reusesTime ? this.#lastReadEnd : this.#clock.monotonic();
-    const reply = client.noTouch
+    const reply = client.metadata.noTouch
       ? this.#readWithoutTouch(client, command, args, db)
       : this.#readAsClient(client, command, args, db);
     this.#lastReadEnd = this.#clock.monotonic();
@@ -109,7 +109,7 @@ export class Executor {
     this.#lastReadEnd = this.#clock.monotonic();
     const micros = (this.#lastReadEnd - started) * 1000;
     if (reply === undefined) {
-      this.#slices.charge(client, micros);
+      this.#slices.charge(client.activity, micros);
       keyspace.stats.hits = hits;
       keyspace.stats.misses = misses;
     } else {
@@ -133,8 +133,8 @@ export class Executor {
    * Allows speculative reads only for clients with cheap commands and no pushes. A push about a
    * later change could otherwise overtake the reply.
    */
-  mayReadEarly({ meanMicros, tracking, subscribed }: Client): boolean {
-    if (this.#slices.over || meanMicros >= CHEAP_COMMAND_MICROS) return false;
+  mayReadEarly({ activity, tracking, subscribed }: Client): boolean {
+    if (this.#slices.over || activity.meanMicros >= CHEAP_COMMAND_MICROS) return false;
     return tracking === null && !subscribed && this.#group.machine.keyspace.onMiss === null;
   }
 
@@ -145,7 +145,7 @@ export class Executor {
     const started = this.#clock.monotonic();
     const reply = this.#readWithoutTouch(client, entry.data!, args, db);
     this.#lastReadEnd = this.#clock.monotonic();
-    this.#slices.charge(client, (this.#lastReadEnd - started) * 1000);
+    this.#slices.charge(client.activity, (this.#lastReadEnd - started) * 1000);
     stats.hits = hits;
     stats.misses = misses;
     return reply;
@@ -169,7 +169,7 @@ export class Executor {
     const seed = this.#rng.uint32() >>> 2;
     const { expiresOnRead } = this.#server;
     const { now } = this;
-    const goneBy = client.readOnlyMode || expiresOnRead ? now : this.#safeExpiryTime;
+    const goneBy = client.readMode.isLocal || expiresOnRead ? now : this.#safeExpiryTime;
     if (expiresOnRead) this.#group.entries.expireNow();
     if (permissions === null) return machine.read(command, args, db, now, seed, null, goneBy);
     this.reader = client;
@@ -226,11 +226,10 @@ export class Executor {
     args: readonly string[],
     result: ServerResult,
   ): void {
-    const { onAction } = this.#server;
-    if (command?.audited !== true || onAction === null || result === DEFERRED) return;
+    if (command?.audited !== true || result === DEFERRED) return;
     const { isHiddenInLogs } = this.#server.group.machine.privileges;
     const shown = redactAction(command, args, result === NO_REPLY ? OK : result, isHiddenInLogs);
-    onAction(client, shown.args, shown.reply);
+    this.#server.onAction(client, shown.args, shown.reply);
   }
 
   /** Counts a command that ran for `micros`; `args` null keeps it out of the slowlog. */
@@ -247,7 +246,7 @@ export class Executor {
     stats.micros += micros;
     if (failed) stats.failed++;
     this.stats.commandsProcessed++;
-    this.#slices.charge(client, micros);
+    this.#slices.charge(client.activity, micros);
     if (this.#settings.values.latencyTracking) stats.latency.record(micros);
     if (args !== null) this.noteRunTime(client, entry, micros, args, db);
   }

@@ -12,6 +12,9 @@ export const LOADING = new ErrorReply(
   'LOADING This node is loading its data; the command was not executed',
 );
 
+/** When a command of each connection first had to wait, in monotonic ms. */
+const waitStarts = new WeakMap<Session, number>();
+
 /** Whether the command waits or is refused; null if it can be dispatched. */
 export function waitsForData(session: Session, entry: CommandEntry): ErrorReply | 'waits' | null {
   const { server } = session;
@@ -19,14 +22,19 @@ export function waitsForData(session: Session, entry: CommandEntry): ErrorReply 
     if (entry.withoutGroup) return null;
   } else if (mayRunWhileLoading(server, entry) || !server.readiness.isLoading) {
     return null;
-  } else if (session.readOnlyMode && entry.route === 'read') {
+  } else if (session.readMode.isLocal && entry.route === 'read') {
     return null;
   }
   const { obstacle } = server.readiness;
   if (obstacle !== null) return obstacle;
   const now = server.clock.monotonic();
-  session.loadWaitStartedAt ??= now;
-  return now - session.loadWaitStartedAt < LOAD_WAIT_MS ? 'waits' : LOADING;
+  return now - waitStarts.getOrInsert(session, now) < LOAD_WAIT_MS ? 'waits' : LOADING;
+}
+
+/** The wait continues when a connection moves from the loading server to the full one. */
+export function inheritLoadWait(session: Session, previous: Session): void {
+  const start = waitStarts.get(previous);
+  if (start !== undefined) waitStarts.set(session, start);
 }
 
 /** Gated commands must wait too, because the feature level comes from the log. */
@@ -40,8 +48,7 @@ export function releaseTimedOut(server: SessionServer, sessions: Iterable<Sessio
   const waits = readiness.isLoading ? LOAD_WAIT_MS : Number.NEGATIVE_INFINITY;
   const before = clock.monotonic() - waits;
   for (const session of sessions) {
-    const { loadWaitStartedAt } = session;
-    if (loadWaitStartedAt !== null && loadWaitStartedAt <= before)
-      session.backpressure.leaveGate('loading');
+    const start = waitStarts.get(session);
+    if (start !== undefined && start <= before) session.backpressure.leaveGate('loading');
   }
 }

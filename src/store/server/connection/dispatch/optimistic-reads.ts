@@ -31,7 +31,7 @@ export function tryAsRead(proposal: Proposal, request: RequestDecoder): boolean 
   const args = request.arguments();
   if (forecast === null && !changesNothing(proposal, args)) return false;
   const optimistic = new OptimisticRead(proposal, args, forecast);
-  session.optimisticRead = optimistic;
+  session.writeState.beginOptimisticRead(optimistic);
   if (group.canReadNow) {
     optimistic.onReadable();
   } else {
@@ -58,13 +58,13 @@ function changesNothing({ session, entry, db }: Proposal, args: readonly string[
 }
 
 /** False if a read could give another result than the log, or a discarded run would be noticed. */
-function mayTry({ server, observer, meanMicros }: Session, entry: CommandEntry): boolean {
-  if (meanMicros > SLOW_CLIENT_MICROS) return false;
+function mayTry({ server, observer, activity }: Session, entry: CommandEntry): boolean {
+  if (activity.meanMicros > SLOW_CLIENT_MICROS) return false;
   if (entry.row.pops) return true;
   const { machine, entries } = server.group;
   if (entries.outOfMemory || machine.keyspace.onMiss !== null) return false;
   if (!entry.runsScript) return true;
-  if (observer !== null || server.onCommand !== null || machine.clocksAhead !== 0) return false;
+  if (observer !== null || server.monitor.isActive || machine.clocksAhead !== 0) return false;
   // A read sees an expired key until the next entry advances the time of the log.
   return machine.keyspace.nextDeadline() > server.executor.now;
 }
@@ -83,18 +83,10 @@ class OptimisticRead implements PendingRead {
     this.#returnsAtArrival = proposal.session.server.returns;
   }
 
-  /** False if the command has been answered already, because its client was dismissed. */
-  #end(): boolean {
-    const { session } = this.#proposal;
-    if (session.optimisticRead !== this) return false;
-    session.optimisticRead = null;
-    return true;
-  }
-
   onReadable(): void {
-    if (!this.#end()) return;
     const proposal = this.#proposal;
     const { session } = proposal;
+    if (!session.writeState.endOptimisticRead(this)) return;
     const { group } = session.server;
     const reply = session.closed || group.quarantine !== null ? undefined : this.#run();
     if (reply !== undefined) {
@@ -102,14 +94,14 @@ class OptimisticRead implements PendingRead {
       return;
     }
     const refusal = this.#refusal();
-    if (refusal === null && this.#forecast !== null) session.server.beforeScript?.();
+    if (refusal === null && this.#forecast !== null) session.server.features?.pubsub.beforeScript();
     if (refusal === null) group.write(proposal);
     else proposal.onFailed(refusal);
     session.backpressure.release(HOLD.ORDER);
   }
 
   onFailed(error: ErrorReply): void {
-    if (this.#end()) this.#proposal.onFailed(error);
+    if (this.#proposal.session.writeState.endOptimisticRead(this)) this.#proposal.onFailed(error);
   }
 
   #refusal(): ErrorReply | null {
@@ -127,7 +119,7 @@ class OptimisticRead implements PendingRead {
       const isNoOp = changesNothing(this.#proposal, this.#args);
       return isNoOp ? executor.tryRead(session, entry, this.#args, db) : undefined;
     }
-    if (!mayTry(session, entry) || !slices.admits(session, true)) return undefined;
+    if (!mayTry(session, entry) || !slices.admits(session.activity, true)) return undefined;
     const reply = executor.tryRead(session, entry, this.#args, db);
     this.#forecast.noteOutcome(reply !== undefined);
     return reply;

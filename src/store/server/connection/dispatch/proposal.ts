@@ -6,7 +6,7 @@ import { Undecided } from '../../../machine/sharding/slot-guard.js';
 import type { PendingWrite } from '../../../replica/group.js';
 import { ErrorReply, type Reply } from '../../../resp/reply.js';
 import { nextCommand } from '../../../resp/request.js';
-import type { PushEnd } from '../../server.js';
+import type { PushEnd } from '../../blocking/pending-pushes.js';
 import { ACTIONS_PER_WRITE_MAX, commandAction } from '../../write-actions.js';
 import type { Session } from '../session.js';
 import type { Transaction } from '../transactions/transaction.js';
@@ -67,7 +67,7 @@ export class Proposal implements PendingWrite {
     this.pass = replies.pass;
     this.held = replies.heldBy(chunk);
     this.slot = replies.reserve(this.held);
-    this.expectedMicros = session.server.slices.beginWrite(session);
+    this.expectedMicros = session.server.slices.beginWrite(session.activity);
   }
 
   get source(): Session {
@@ -90,7 +90,7 @@ export class Proposal implements PendingWrite {
     if (session.closed) return;
     session.replies.runAhead(this.slot, this.pass);
     session.server.writer = session;
-    session.proposalSlot = this.slot;
+    session.writeState.beginApply(this.slot);
     session.server.group.machine.observeReads(this.observer);
     this.startedAt = session.server.clock.monotonic();
   }
@@ -115,7 +115,7 @@ export class Proposal implements PendingWrite {
     if (isProfiled) executor.profiler.record(session, this.entry.row, args!, this.db, micros);
     if (this.entry.mayBeAudited) auditWrite(this, reply);
     if (session.closed) return;
-    session.lastWriteIndex = group.machine.appliedIndex;
+    session.activity.noteWrite(group.machine.appliedIndex);
     const transaction = this.transaction;
     if (failed && reply instanceof Undecided) {
       session.server.undecided.answerLater(reply, (error) => this.#fill(error));
@@ -123,9 +123,7 @@ export class Proposal implements PendingWrite {
     }
     const whole =
       transaction === null ? reply : transaction.complete(reply, micros, session, executor);
-    const { replacedReply } = session;
-    session.replacedReply = null;
-    session.replies.fill(this.slot, replacedReply ?? whole, this.held);
+    session.replies.fill(this.slot, session.writeState.endApply(whole), this.held);
   }
 
   #fill(error: ErrorReply): void {
@@ -151,7 +149,7 @@ function auditTimedOutScripts({ server: { access, executor, onAction } }: Sessio
   if (executor.scriptActions.length === 0) return;
   const unknown = { user: access.users.node, remote: '(timed-out client)' };
   for (const { words, reply } of executor.scriptActions.splice(0)) {
-    onAction?.(unknown, words, reply);
+    onAction(unknown, words, reply);
   }
 }
 
@@ -167,6 +165,6 @@ function auditWrite(
   // The HTTP API runs queue scripts as the node, and records the real caller itself.
   if (session.user === access.users.node) return;
   for (const action of actions.slice(0, ACTIONS_PER_WRITE_MAX)) {
-    onAction?.(session, action.words, action.reply);
+    onAction(session, action.words, action.reply);
   }
 }

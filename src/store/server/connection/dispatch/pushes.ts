@@ -7,7 +7,7 @@ import type { Proposal } from './proposal.js';
 
 /** Call after the write was given to the group. */
 export function reportPushes(proposal: Proposal, request: RequestDecoder): void {
-  const { pushes } = proposal.session.server;
+  const pushes = proposal.session.server.features?.blocked.pushes;
   if (pushes?.isListening !== true) return;
   const { entry, transaction } = proposal;
   const push = entry.row.supplies;
@@ -24,6 +24,6 @@ export function reportPushes(proposal: Proposal, request: RequestDecoder): void 
 function report(proposal: Proposal, push: KeySupply, key: string, words: number): void {
   const { session, endDb } = proposal;
   const count = Math.max(1, Math.floor((words - 2) / push.argumentsPerElement));
-  const end = session.server.pushes!.add(session, endDb, key, push.queue, count);
+  const end = session.server.features!.blocked.pushes.add(session, endDb, key, push.queue, count);
   if (end !== null) (proposal.pushEnds ??= []).push(end);
 }

@@ -6,7 +6,6 @@ import { keySlot } from '../../../../base/protocol/key-slot.js';
 import { keysOf } from '../../../commands/key-specifications.js';
 import { movedTo } from '../../../machine/sharding/slot-guard.js';
 import { ErrorReply } from '../../../resp/reply.js';
-import { isHeliosProgram } from '../../client-library.js';
 import { asSeenByClient } from '../../topology/client-port.js';
 import type { Session } from '../session.js';
 import type { CommandEntry } from './command-table.js';
@@ -21,7 +20,7 @@ export function takesRedirections(session: Session): boolean {
   const { group, settings } = session.server;
   if (group.machine.slots.map !== null) return true;
   // After a MOVED, Helios's own programs would treat the store as sharded.
-  return settings.values.clusterEnabled && session.db === 0 && !isHeliosProgram(session);
+  return settings.values.clusterEnabled && session.db === 0 && !session.metadata.isHeliosProgram;
 }
 
 /**
@@ -29,8 +28,8 @@ export function takesRedirections(session: Session): boolean {
  * connection that is not simply serving, or on a node that stops or was removed.
  */
 export function referralFor(session: Session, entry: CommandEntry): ErrorReply | null {
-  const { lifecycle, server, redirected, readOnlyMode } = session;
-  const needsCluster = entry.mayWrite || (entry.usesData && !readOnlyMode);
+  const { lifecycle, server, redirected, readMode } = session;
+  const needsCluster = entry.mayWrite || (entry.usesData && !readMode.isLocal);
   const isDismissed = needsCluster && lifecycle.isDismissed;
   const isRemoved = needsCluster && hasAny(server.group.conditions, CONDITION.removed);
   if (!isDismissed && !isRemoved && !redirected) return null;

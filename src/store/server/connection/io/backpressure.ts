@@ -49,7 +49,7 @@ export interface BackpressureOwner {
     readonly pass: number;
     unreadable(pass: number, error: ErrorReply): void;
   };
-  readonly meanMicros: number;
+  readonly activity: { readonly meanMicros: number };
   readonly inputEnded: boolean;
   writes(entry: CommandEntry): boolean;
   /** Schedules `wakeUp`. */
@@ -108,6 +108,13 @@ export class Backpressure implements SlicedConnection {
     this.#holdBits |= why;
   }
 
+  /** True if a postponed command is due, which the caller must dispatch. */
+  takePostponed(): boolean {
+    if (!this.postponed) return false;
+    this.postponed = false;
+    return true;
+  }
+
   waitAt(gate: GateName): void {
     this.gate = gate;
     this.postpone(HOLD.GATE);
@@ -133,14 +140,14 @@ export class Backpressure implements SlicedConnection {
 
   /** True if a read may run in this time slice. Otherwise the connection resumes in the next. */
   mayRunNow(entry: CommandEntry): boolean {
-    if (this.#slices.admits(this.#owner, entry.fast)) return true;
+    if (this.#slices.admits(this.#owner.activity, entry.fast)) return true;
     this.waitForSlice(entry);
     return false;
   }
 
   expectedMicros({ stats }: CommandEntry): number {
     const usual = stats === null ? 0 : stats.micros / Math.max(1, stats.calls);
-    return this.#owner.meanMicros + usual;
+    return this.#owner.activity.meanMicros + usual;
   }
 
   waitForSlice(entry: CommandEntry): void {

@@ -88,15 +88,15 @@ export class ClientMemory {
     return Math.min(this.#queueLimitBytes, (1 - RESERVED_SHARE) * this.#limitBytes);
   }
 
-  #isFull({ authenticated, inputBytes }: Session): boolean {
-    if (!authenticated && inputBytes >= UNAUTHENTICATED_BYTES_MAX) return true;
+  #isFull({ auth, inputBytes }: Session): boolean {
+    if (!auth.isAuthenticated && inputBytes >= UNAUTHENTICATED_BYTES_MAX) return true;
     return inputBytes >= this.#pipelineBytesMax;
   }
 
   /** True if the connection may buffer more input. It may get priority for that. */
   hasRoomFor(session: Session): boolean {
     if (this.#isFull(session)) return false;
-    const { authenticated, backpressure, inputBytes } = session;
+    const { auth, backpressure, inputBytes } = session;
     const usedMax = this.#usedBytesMax;
     const tolerance = this.#queueLimitBytes / 32;
     // The node reads a little input, and that of a handover, to see whether the client has left.
@@ -107,7 +107,7 @@ export class ClientMemory {
       const sharedMax = usedMax - setAside - inputBytes;
       if (session !== holder && this.#isUsageBelow(sharedMax, tolerance)) return true;
       // Input behind a blocking command may wait forever, so it gets no priority.
-      const mayHavePriority = authenticated && backpressure.isHeld(HOLD.OUTPUT);
+      const mayHavePriority = auth.isAuthenticated && backpressure.isHeld(HOLD.OUTPUT);
       if (!mayHavePriority || !this.#priority.request(session)) return false;
     }
     return this.#isUsageBelow(usedMax, tolerance);
@@ -137,7 +137,7 @@ export class ClientMemory {
   #largeNonReaders(holder: Session): Session[] {
     const waitingBytesMax = (this.#usedBytesMax - this.#pipelineBytesMax) / 2;
     return [...this.#server.clients.values()]
-      .filter((client) => client !== holder && !client.noEvict && !client.isReplica)
+      .filter((client) => client !== holder && !client.metadata.noEvict && !client.isReplica)
       .filter(({ backpressure }) => backpressure.isHeld(HOLD.OUTPUT))
       .filter(({ memory }) => memory > ORDINARY_BYTES_MAX)
       .filter(({ memory, isOutOfRoom }) => !isOutOfRoom || memory > waitingBytesMax)
@@ -164,7 +164,7 @@ export class ClientMemory {
     const limit = this.#limitBytes;
     this.#sumBuffers();
     if (this.#usedBytes <= limit) return;
-    const evictable = [...clients.values()].filter(({ noEvict }) => !noEvict);
+    const evictable = [...clients.values()].filter(({ metadata }) => !metadata.noEvict);
     let excess = evictable.reduce((sum, { memory }) => sum + memory, -limit);
     if (excess <= 0) return;
     evictable.sort((a, b) => b.memory - a.memory);

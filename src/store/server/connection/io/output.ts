@@ -29,7 +29,7 @@ const OUTPUT_LIMIT = 256 * 1024 * 1024;
 /** What Output needs from its connection. */
 export interface OutputOwner {
   readonly server: Server & { readonly isClientMemoryScarce: boolean };
-  readonly protocol: 2 | 3;
+  readonly replyMode: { readonly protocol: 2 | 3 };
   readonly closed: boolean;
   readonly subscribed: boolean;
   readonly isReplica: boolean;
@@ -111,7 +111,7 @@ export class Output {
       } else if (typeof reply === 'string' && reply.length >= LONG_REPLY_BYTES) {
         this.#appendLongString(reply);
       } else {
-        this.#appendText(encodeReply(reply, this.#owner.protocol));
+        this.#appendText(encodeReply(reply, this.#owner.replyMode.protocol));
       }
     } catch (error) {
       this.#dropOversizedReply(error);
@@ -119,7 +119,7 @@ export class Output {
   }
 
   #appendObject(reply: Reply): void {
-    const { protocol } = this.#owner;
+    const { protocol } = this.#owner.replyMode;
     // The scan commands reply with a cursor and a list.
     const isPage = Array.isArray(reply) && reply.length === 2 && isCursor(reply[0]);
     const list: Reply = isPage ? reply[1] : reply;
@@ -132,7 +132,7 @@ export class Output {
   }
 
   #appendUnstaged(reply: Reply): void {
-    const { protocol } = this.#owner;
+    const { protocol } = this.#owner.replyMode;
     const long = encodeLongReply(reply, protocol);
     if (long === null) this.#appendText(encodeReply(reply, protocol));
     else this.#appendBuffers(long);
@@ -186,7 +186,7 @@ export class Output {
 
   appendShared(push: SharedPush): void {
     try {
-      const encoded = push.encoded(this.#owner.protocol);
+      const encoded = push.encoded(this.#owner.replyMode.protocol);
       if (typeof encoded === 'string') this.#appendText(encoded);
       else this.#appendBuffers([encoded]);
     } catch (error) {

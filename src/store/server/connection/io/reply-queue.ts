@@ -135,7 +135,7 @@ class ReadTicket implements PendingRead {
 
 export class ReplyQueue {
   readonly #owner: QueueOwner;
-  readonly #backpressure: Backpressure;
+  readonly #backpressure: Readonly<Backpressure>;
   readonly #group: GroupRequests;
   readonly #slots = new RingBuffer<Slot>();
   /** Number of the first slot; they are numbered in order and never reused. */
@@ -161,7 +161,7 @@ export class ReplyQueue {
   #passHasReads = false;
   #passHasWrites = false;
 
-  constructor(owner: QueueOwner, backpressure: Backpressure, group: GroupRequests) {
+  constructor(owner: QueueOwner, backpressure: Readonly<Backpressure>, group: GroupRequests) {
     this.#owner = owner;
     this.#backpressure = backpressure;
     this.#group = group;

@@ -6,7 +6,7 @@
 import { assert } from '../../../../base/assert.js';
 import type { Clock } from '../../../../platform/time/clock.js';
 import { ErrorReply } from '../../../resp/reply.js';
-import type { Client } from '../../client.js';
+import type { Activity } from '../../client-state.js';
 
 /** Sheds the reads of a half-closed connection under load. */
 export const HALF_CLOSED = new ErrorReply(
@@ -24,8 +24,6 @@ export const SLOW_CLIENT_MICROS = 3000;
  */
 const REST_SHARE = 0.25;
 const REST_MS_MAX = 20;
-/** Weight of each command in the client's moving average. */
-const AVERAGE_WEIGHT = 1 / 8;
 /** Estimated throughput for receiving or sending large values. */
 const BYTES_PER_MICRO = 300;
 /** Limits the estimated time of slow writes in the log, because they delay all later writes. */
@@ -79,15 +77,15 @@ export class TimeSlices {
   }
 
   /** Counts a command that ran for `micros`. */
-  charge(client: Client, micros: number): void {
-    client.meanMicros += (micros - client.meanMicros) * AVERAGE_WEIGHT;
+  charge(activity: Activity, micros: number): void {
+    activity.noteCost(micros);
     this.#usedMicros += micros;
     if (this.#usedMicros > SLICE_MICROS) this.#endSlice(micros);
   }
 
   /** Counts long replies, which may take far more time than their commands. */
-  chargeOutput(client: Client, bytes: number): void {
-    client.meanMicros += (bytes / BYTES_PER_MICRO - client.meanMicros) * AVERAGE_WEIGHT;
+  chargeOutput(activity: Activity, bytes: number): void {
+    activity.noteCost(bytes / BYTES_PER_MICRO);
     this.chargeBytes(bytes);
   }
 
@@ -97,14 +95,14 @@ export class TimeSlices {
     if (this.#usedMicros > SLICE_MICROS) this.#endSlice(0);
   }
 
-  /** Whether a command of `client` may run now. */
-  admits(client: Pick<Client, 'meanMicros'>, isFast: boolean): boolean {
+  /** Whether a command of this client may run now. */
+  admits({ meanMicros }: Pick<Activity, 'meanMicros'>, isFast: boolean): boolean {
     if (!this.over) return true;
-    return isFast && !this.#cheapBudgetSpent && client.meanMicros <= CHEAP_COMMAND_MICROS;
+    return isFast && !this.#cheapBudgetSpent && meanMicros <= CHEAP_COMMAND_MICROS;
   }
 
-  /** Whether a write of `client` may go into the log now. */
-  admitsWrite({ meanMicros }: Pick<Client, 'meanMicros'>): boolean {
+  /** Whether a write of this client may go into the log now. */
+  admitsWrite({ meanMicros }: Pick<Activity, 'meanMicros'>): boolean {
     if (meanMicros <= SLOW_CLIENT_MICROS) return true;
     // Waiting writes go first, or new writes could starve them.
     return this.#canAdmitSlowWrite && (this.#resuming || this.#waiting.length === 0);
@@ -115,7 +113,7 @@ export class TimeSlices {
   }
 
   /** Reserves time for a slow client's write. Pass the result to `endWrite`. */
-  beginWrite({ meanMicros }: Pick<Client, 'meanMicros'>): number {
+  beginWrite({ meanMicros }: Pick<Activity, 'meanMicros'>): number {
     if (meanMicros <= SLOW_CLIENT_MICROS) return 0;
     const expected = Math.round(meanMicros);
     this.#slowWriteMicros += expected;

@@ -24,7 +24,7 @@ export class Dismissal {
     this.#server = server;
     this.#blockedClients = blockedClients;
     server.topology.onLeader((leader) => {
-      if (leader?.isSelf) for (const session of this.#sessions) session.isPrimaryClient = true;
+      if (leader?.isSelf) for (const session of this.#sessions) session.lifecycle.noteLeadership();
     });
   }
 
@@ -42,7 +42,9 @@ export class Dismissal {
   }
 
   #dismissClients(): void {
-    const sessions = this.#sessions.filter((each) => each.isPrimaryClient && !each.isInProcess);
+    const sessions = this.#sessions.filter(
+      (each) => each.lifecycle.isPrimaryClient && !each.isInProcess,
+    );
     for (const session of sessions) session.lifecycle.handle('dismiss');
     this.#server.group.abandonWrites(new Set(sessions));
     for (const session of sessions) {
@@ -59,6 +61,7 @@ export class Dismissal {
  */
 function closesAtOnce(session: Session): boolean {
   if (session.subscribed) return true;
-  const { hasSentRoutedCommand, readOnlyMode, isWatching } = session;
-  return hasSentRoutedCommand && !readOnlyMode && !isWatching && !takesRedirections(session);
+  const { activity, readMode, isWatching } = session;
+  if (!activity.hasSentRoutedCommand || readMode.isLocal) return false;
+  return !isWatching && !takesRedirections(session);
 }

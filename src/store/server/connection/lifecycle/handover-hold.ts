@@ -10,7 +10,6 @@
 
 import { pause } from '../../../../platform/time/deadline.js';
 import { waitUntil } from '../../../platform/wait-until.js';
-import { libraryOf } from '../../client-library.js';
 import type { Gate } from '../../gates.js';
 import {
   findLeavers,
@@ -18,8 +17,7 @@ import {
   type LibraryFilter,
 } from '../../pubsub/failover-listeners.js';
 import { takesRedirections } from '../dispatch/referral.js';
-import type { RespServer } from '../resp-server.js';
-import type { Session } from '../session.js';
+import type { Session, SessionServer } from '../session.js';
 import { isDataCommand, quiesce } from './quiesce.js';
 
 /** The handover does not wait for a WATCH whose connection has been idle for this long. */
@@ -42,14 +40,14 @@ const TIMEOUTS = {
 const TIMEOUT_MS_MIN = 500;
 
 /** Waits up to `limitMs` for the writes that this node has proposed so far. */
-type AwaitWrites = (limitMs: number) => Promise<void>;
+export type AwaitWrites = (limitMs: number) => Promise<void>;
 
 export class HandoverHold {
-  readonly #server: RespServer;
+  readonly #server: SessionServer;
   readonly #awaitWrites: AwaitWrites;
   #current: ActiveHold | null = null;
 
-  constructor(server: RespServer, awaitWrites: AwaitWrites) {
+  constructor(server: SessionServer, awaitWrites: AwaitWrites) {
     this.#server = server;
     this.#awaitWrites = awaitWrites;
   }
@@ -70,6 +68,11 @@ export class HandoverHold {
     return hold.quiet.then(transfer);
   }
 
+  /** Call before the input of a broken connection is discarded. */
+  noteReset(session: Session): void {
+    this.#current?.noteReset(session);
+  }
+
   /** Resolves when the current hold has ended, if there is one. */
   async released(): Promise<void> {
     await this.#current?.released;
@@ -82,7 +85,7 @@ class ActiveHold {
   readonly released: Promise<void>;
   /** True once the transfer has succeeded or failed. */
   isEnding = false;
-  readonly #server: RespServer;
+  readonly #server: SessionServer;
   #mayLeave: LibraryFilter;
   /** Read at the start, because a removal closes this node's subscribers. */
   readonly #hasListeners: boolean;
@@ -91,15 +94,14 @@ class ActiveHold {
   /** A connection that was reset, while its last commands run. */
   #passing: Session | null = null;
 
-  constructor(server: RespServer, mayLeave: LibraryFilter, awaitWrites: AwaitWrites) {
+  constructor(server: SessionServer, mayLeave: LibraryFilter, awaitWrites: AwaitWrites) {
     this.#server = server;
     this.#mayLeave = mayLeave;
     this.#hasListeners = hasFailoverListeners(server);
     for (const session of server.clients.values()) {
       const isSelected = !session.isInProcess && mayLeave(session);
-      if (isSelected && session.commandsProcessed > 0) this.#hold(session);
+      if (isSelected && session.activity.commandsProcessed > 0) this.#hold(session);
     }
-    server.onReset = (session) => this.#onReset(session);
     this.quiet = this.#answerClients(awaitWrites);
     this.released = this.quiet.then(() => this.#awaitDepartures()).then(() => this.#release());
   }
@@ -215,7 +217,7 @@ class ActiveHold {
   }
 
   /** A client that closes with unread replies resets its connection, which discards the input. */
-  #onReset(session: Session): void {
+  noteReset(session: Session): void {
     if (session.backpressure.gate !== 'handover') return;
     this.#review();
     if (!this.#server.group.leads && wouldResend(session)) return;
@@ -227,14 +229,13 @@ class ActiveHold {
 
   #release(): void {
     for (const session of this.#sessions) release(session);
-    this.#server.onReset = null;
     this.#server.gates.open('handover');
     // Start the held commands before a stopping node closes other gates.
     this.#server.flushOutputs();
   }
 }
 
-const isNodeRedis: LibraryFilter = (client) => libraryOf(client) === 'node-redis';
+const isNodeRedis: LibraryFilter = ({ metadata }) => metadata.library === 'node-redis';
 
 function release(session: Session): void {
   session.lifecycle.handle('release');
@@ -246,13 +247,13 @@ function release(session: Session): void {
  * its handshake, whereas a script that pipes its commands to the port must not lose them.
  */
 function hasFinishedHandshake(session: Session): boolean {
-  const { backpressure, commandsProcessed, continuesPipeline } = session;
-  return backpressure.gate === 'handover' && commandsProcessed > 0 && !continuesPipeline;
+  const { backpressure, activity, continuesPipeline } = session;
+  return backpressure.gate === 'handover' && activity.commandsProcessed > 0 && !continuesPipeline;
 }
 
 /** Call while a command is held. A client that ends with QUIT has not abandoned its commands. */
 function wouldResend({ isHeld, replyMode, decoder }: Session): boolean {
-  return isHeld && replyMode === 'on' && !decoder.isFollowedBy('quit');
+  return isHeld && replyMode.sending === 'on' && !decoder.isFollowedBy('quit');
 }
 
 /** True within a pipeline that outlasts the time limit, such as a bulk import. */

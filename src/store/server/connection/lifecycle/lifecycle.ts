@@ -73,14 +73,18 @@ export class Lifecycle {
   isWatchOverdue = false;
   /** True if the remaining replies were written before the close. */
   wasFlushedAtClose = false;
+  /** True if the client may have chosen this node as the primary (dismissal.ts). */
+  isPrimaryClient: boolean;
   readonly #owner: LifecycleOwner;
   readonly #clock: Clock;
   #state: State = 'serving';
   #watchTimer: Timer | null = null;
+  #repliesInDoubt = 0;
   /** Set from a return until the first input has run. `until`: monotonic ms. */
   #suspicion: { readonly until: number; awaitsEnd: boolean } | null = null;
 
-  constructor(owner: LifecycleOwner, clock: Clock) {
+  constructor(owner: LifecycleOwner, clock: Clock, isPrimary: boolean) {
+    this.isPrimaryClient = isPrimary;
     this.#owner = owner;
     this.#clock = clock;
   }
@@ -107,6 +111,26 @@ export class Lifecycle {
 
   get hasEnded(): boolean {
     return this.isHalfClosed || this.isAbandoned || this.#state === 'closed';
+  }
+
+  /** True while a reply counts as lost if the connection ends (pops/reply-delivery.ts). */
+  get isInDoubt(): boolean {
+    return this.#repliesInDoubt > 0;
+  }
+
+  /** Keeps a leaving connection open until `endDoubt`. */
+  beginDoubt(): void {
+    this.#repliesInDoubt++;
+  }
+
+  endDoubt(): void {
+    assert(this.isInDoubt, 'a reply in doubt is decided once');
+    if (--this.#repliesInDoubt === 0 && this.closesWhenAnswered) this.#owner.needsFlush();
+  }
+
+  /** This node has become the leader. */
+  noteLeadership(): void {
+    this.isPrimaryClient = true;
   }
 
   handle(event: LifecycleEvent): void {
@@ -145,6 +169,11 @@ export class Lifecycle {
   /** Call when the client's FIN arrives, before any delayed input runs. */
   noteEnd(): void {
     if (this.#suspicion?.awaitsEnd) this.handle('abandon');
+  }
+
+  /** Call after `noteEnd`, once the delayed input has run. */
+  halfClose(): void {
+    this.isHalfClosed = true;
   }
 
   /** Call when input arrives. True if the input must wait for a possible FIN. */

@@ -4,8 +4,7 @@
 
 import { waitUntil } from '../../../platform/wait-until.js';
 import type { Gate, GatedClient, GatedCommand } from '../../gates.js';
-import type { RespServer } from '../resp-server.js';
-import type { Session } from '../session.js';
+import type { Session, SessionServer } from '../session.js';
 import { FINISH_MS_MAX } from './lifecycle.js';
 
 /** Watches end this much earlier, so that a leftover one cannot cause a cut within a pipeline. */
@@ -26,7 +25,7 @@ const DRAIN_GATE: Gate = { name: 'drain', until: Number.POSITIVE_INFINITY, holds
  * Drains a stopping node: a connection that reaches the gate closes after its last reply. The
  * client can resend an unanswered command, whereas an error would reach the application.
  */
-export function drainClients(server: RespServer): Promise<void> {
+export function drainClients(server: SessionServer): Promise<void> {
   return quiesce(server, DRAIN_GATE, Number.POSITIVE_INFINITY);
 }
 
@@ -35,7 +34,7 @@ export function drainClients(server: RespServer): Promise<void> {
  * A WATCH delays the gate only until its connection has been idle for `idleWatchMs`.
  */
 export async function quiesce(
-  { clients, clock, gates, group }: RespServer,
+  { clients, clock, gates, group }: SessionServer,
   gate: Gate,
   idleWatchMs: number,
   isAffected: (session: Session) => boolean = () => true,
@@ -49,7 +48,9 @@ export async function quiesce(
   };
   const isBusyOrWatching = (session: Session): boolean =>
     isBusy(session) ||
-    (session.isWatching && !session.blocked && group.now() - session.lastActiveAt < idleWatchMs);
+    (session.isWatching &&
+      !session.blocked &&
+      group.now() - session.activity.lastActiveAt < idleWatchMs);
 
   gates.close(except(gate, continuesTransaction));
   await waitWhileAny(deadline - LAST_PIPELINE_MS, isBusyOrWatching);
@@ -78,5 +79,5 @@ function continuesTransaction(command: GatedCommand, client: GatedClient): boole
 
 /** A WATCH that arrives together with the previous EXEC begins the next transaction. */
 function continuesPipeline({ name }: GatedCommand, client: GatedClient): boolean {
-  return client.continuesPipeline && !(name === 'watch' && client.lastCommand === 'exec');
+  return client.continuesPipeline && !(name === 'watch' && client.activity.lastCommand === 'exec');
 }

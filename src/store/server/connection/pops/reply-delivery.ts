@@ -5,7 +5,6 @@
 // that end may still be on its way, so a reply is in doubt: it counts as sent only if the
 // connection is still open a little later.
 
-import { assert } from '../../../../base/assert.js';
 import type { Absence } from '../../../replica/writes/absence.js';
 import type { Session } from '../session.js';
 
@@ -48,18 +47,13 @@ export class ReplyDelivery {
     this.#isSuppressed = wantsNoReply(session);
     this.#hasTimedOut = hasGivenUp(session, absence);
     this.#keepsConnectionOpen = this.#isInDoubt(now);
-    if (this.#keepsConnectionOpen) session.repliesInDoubt++;
+    if (this.#keepsConnectionOpen) session.lifecycle.beginDoubt();
   }
 
   /** Call until the outcome is no longer pending. `now`: monotonic ms. */
   check(now: number): ReplyOutcome {
     const outcome = this.#outcome(now);
-    if (outcome !== 'pending' && this.#keepsConnectionOpen) {
-      const session = this.#session;
-      assert(session.repliesInDoubt > 0, 'a reply in doubt is decided once');
-      if (--session.repliesInDoubt === 0 && session.lifecycle.closesWhenAnswered)
-        session.needsFlush();
-    }
+    if (outcome !== 'pending' && this.#keepsConnectionOpen) this.#session.lifecycle.endDoubt();
     return outcome;
   }
 
@@ -94,8 +88,8 @@ export class ReplyDelivery {
 
 /** True if the client has turned off the reply to the write that is being applied. */
 export function wantsNoReply(session: Session): boolean {
-  const { replyMode } = session;
-  if (replyMode !== 'skip') return replyMode === 'off';
+  const { sending } = session.replyMode;
+  if (sending !== 'skip') return sending === 'off';
   return session.replies.firstSlot === session.writeSlot;
 }
 
@@ -103,7 +97,7 @@ export function wantsNoReply(session: Session): boolean {
 export function hasGivenUp(session: Session, absence: AbsenceTimes): boolean {
   if (!session.hasEnded) return false;
   const { clock, group } = session.server;
-  if (group.now() - session.lastActiveAt > TIMEOUT_MS_MIN) return true;
+  if (group.now() - session.activity.lastActiveAt > TIMEOUT_MS_MIN) return true;
   return wasOpenInAbsence(session, absence.msSinceEnd(clock.monotonic()));
 }
 

@@ -48,6 +48,8 @@ export class UnsentPops {
   readonly #slowReplies: UnsentReply[] = [];
   /** When this turn's first pop was applied, in monotonic ms. */
   #firstPopAt = 0;
+  /** True from that pop until the turn has ended, or has been found too long. */
+  #watchesTurn = false;
   /** The time from when a client could last leave unnoticed until that pop. */
   #sinceAbsenceMs = 0;
   /** The sockets have been read since this time, in monotonic ms. */
@@ -67,7 +69,7 @@ export class UnsentPops {
     if (this.#newReplies.length > 0) {
       const replies = this.#newReplies;
       this.#newReplies = [];
-      this.#server.beforeFlush = null;
+      this.#watchesTurn = false;
       this.#check(replies);
     }
     this.returns.send();
@@ -92,13 +94,13 @@ export class UnsentPops {
     } else if (wantsNoReply(session)) {
       group.machine.ownPops.release(pops);
     } else if (!session.answersLater && hasGivenUp(session, this.#absence)) {
-      session.replacedReply = POP_UNDONE;
+      session.writeState.replaceReply(POP_UNDONE);
       this.returns.add(pops);
     } else {
       if (this.#newReplies.length === 0) {
         this.#firstPopAt = clock.monotonic();
         this.#sinceAbsenceMs = this.#absence.msSinceUnnoticedEnds(this.#firstPopAt);
-        this.#server.beforeFlush = this.#withholdAfterLongTurn;
+        this.#watchesTurn = true;
       }
       const { outputOffset: startOffset, writeSlot: slot } = session;
       const reply = { pops, session, slot, startOffset, withheld: null };
@@ -108,16 +110,17 @@ export class UnsentPops {
     }
   }
 
-  /** A freeze or a slow command can fall between a pop and its reply. */
-  readonly #withholdAfterLongTurn = (): void => {
+  /** Call before each connection's flush: a freeze can fall between a pop and its reply. */
+  beforeFlush(): void {
+    if (!this.#watchesTurn) return;
     if (this.#server.clock.monotonic() - this.#firstPopAt < LONG_TURN_MS) return;
-    this.#server.beforeFlush = null;
+    this.#watchesTurn = false;
     for (const reply of this.#newReplies) {
       if (reply.withheld === null && !reply.session.hasEnded && !isSent(reply)) {
         this.#withhold(reply);
       }
     }
-  };
+  }
 
   /** After a stall of this node, the end of the connection may still be unread. */
   #withhold(reply: UnsentReply): void {

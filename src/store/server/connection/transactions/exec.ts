@@ -28,10 +28,10 @@ function runOrQueueRead(
   held: number,
   task: () => Reply,
 ): void {
-  const { db, observer, readOnlyMode, server } = session;
+  const { db, observer, readMode, server } = session;
   const run = observer === null ? task : server.executor.observed(observer, task);
   if (session.canReadNow) session.send(run());
-  else session.replies.addRead(entry, [], db, readOnlyMode, held, run);
+  else session.replies.addRead(entry, [], db, readMode.isLocal, held, run);
 }
 
 function recordAndReply(session: Session, entry: CommandEntry, reply: Reply): void {
@@ -47,7 +47,7 @@ export function dispatchMulti(session: Session, entry: CommandEntry): void {
   }
   const { chunk, start, end } = request;
   const { commandMax } = server.requestLimits;
-  session.multi.transaction = new Transaction(session.db, chunk, start, end, commandMax);
+  session.multi.begin(new Transaction(session.db, chunk, start, end, commandMax));
   recordAndReply(session, entry, OK);
 }
 
@@ -89,8 +89,8 @@ export function dispatchExec(session: Session, entry: CommandEntry): void {
     session.multi.discard();
     recordAndReply(session, entry, NULL_ARRAY);
   } else {
-    const { onCommand } = server;
-    if (onCommand !== null) transaction.forEachShown((args) => onCommand(session, args));
+    const { monitor } = server;
+    if (monitor.isActive) transaction.forEachShown((args) => monitor.showCommand(session, args));
     if (transaction.mayWrite) execThroughLog(session, entry, transaction);
     else execLocally(session, entry, transaction);
     if (transaction.selects && session.replies.length > 0) session.backpressure.hold(HOLD.ORDER);
@@ -115,10 +115,10 @@ function execThroughLog(session: Session, entry: CommandEntry, transaction: Tran
   const { chunk, start, end, db, endDb } = bytes;
   // From here on the machine guards the keys: nothing up to the applied index has touched them.
   const watchIndex = session.multi.watch === null ? 0 : Math.max(1, server.group.appliedIndex);
-  session.multi.transaction = null;
+  session.multi.endQueuing();
   const Write = watchIndex === 0 ? Proposal : WatchedProposal;
   const write = new Write(session, entry, chunk, start, end, db, endDb, watchIndex, transaction);
-  if (transaction.runsScript) server.beforeScript?.();
+  if (transaction.runsScript) server.features?.pubsub.beforeScript();
   server.group.write(write);
   reportPushes(write, request);
   // Later commands must not overtake a retry, or change the watch.
@@ -128,7 +128,7 @@ function execThroughLog(session: Session, entry: CommandEntry, transaction: Tran
 function execLocally(session: Session, entry: CommandEntry, transaction: Transaction): void {
   const { server } = session;
   const { executor, watches } = server;
-  session.multi.transaction = null;
+  session.multi.endQueuing();
   const isWatched = session.multi.watch !== null;
   runOrQueueRead(session, entry, transaction.heldBytes, () => {
     const { watch } = session.multi;

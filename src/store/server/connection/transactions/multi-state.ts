@@ -9,6 +9,7 @@ export class MultiState implements ClientMulti {
   /** Set between MULTI and EXEC. */
   transaction: Transaction | null = null;
   watch: Watch | null = null;
+  inExec = false;
   readonly #watches: WatchTable;
 
   constructor(watches: WatchTable) {
@@ -25,6 +26,27 @@ export class MultiState implements ClientMulti {
 
   get watchedKeys(): number {
     return this.watch?.keys.length ?? 0;
+  }
+
+  begin(transaction: Transaction): void {
+    this.transaction = transaction;
+  }
+
+  /** Makes EXEC abort the open transaction, if there is one. */
+  failTransaction(): void {
+    if (this.transaction !== null) this.transaction.failed = true;
+  }
+
+  /** EXEC has taken the transaction. The keys stay watched until it has run. */
+  endQueuing(): void {
+    this.transaction = null;
+  }
+
+  runInExec<T>(run: () => T): T {
+    this.inExec = true;
+    const result = run();
+    this.inExec = false;
+    return result;
   }
 
   watchKeys(db: number, keys: readonly string[], now: number): void {

@@ -163,7 +163,7 @@ export class Transaction {
    */
   complete(reply: Reply, micros: number, client: Client, executor: Executor): Reply {
     if (!Array.isArray(reply)) return reply;
-    if (this.#hasSelect) client.db = this.#db;
+    if (this.#hasSelect) client.select(this.#db);
     const share = micros / Math.max(1, this.#commands.length);
     if (executor.profiler.isActive) this.#profile(client, executor, share);
     let next = this.#hiddenSelect ? 1 : 0;
@@ -224,7 +224,7 @@ export class Transaction {
       const denial = executor.denialInExec(client, entry, args);
       return countError(denial ?? executor.read(client, entry, args, db), executor);
     });
-    client.db = db;
+    client.select(db);
     return replies;
   }
 
@@ -248,9 +248,9 @@ function runServerCommand(command: QueuedCommand, client: Client, executor: Exec
   const { args } = nextCommand(command.chunk, command.start);
   const denial = executor.denialInExec(client, command.entry, args);
   if (denial !== null) return denial;
-  client.inExec = true;
-  const result = executor.runServerCommand(client, command.entry, args);
-  client.inExec = false;
+  const result = client.multi.runInExec(() =>
+    executor.runServerCommand(client, command.entry, args),
+  );
   if (result === DEFERRED) return WOULD_WAIT;
   return result === NO_REPLY ? null : result;
 }

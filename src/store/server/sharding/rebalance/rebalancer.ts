@@ -170,6 +170,6 @@ export class Rebalancer {
   #logAndAudit(event: string): void {
     const { server, logger } = this.#host;
     logger.info(event);
-    server.onAction?.({ user: server.group.machine.users.node, remote: 'rebalancer' }, [event], OK);
+    server.onAction({ user: server.group.machine.users.node, remote: 'rebalancer' }, [event], OK);
   }
 }

@@ -243,7 +243,7 @@ describe('MONITOR', () => {
     expect(await monitorLines(second, 2)).toContain('0 "RESET"');
     expect(first.received).not.toContain('"RESET"');
     second.destroy();
-    await until(() => node.server.onCommand === null);
+    await until(() => !node.server.monitor.isActive);
   });
 
   test('fails in a transaction', async () => {

@@ -8,7 +8,6 @@ import { systemClock } from '../../../../../src/platform/time/clock.js';
 import { allCommands } from '../../../../../src/store/server/commands/registry.js';
 import { RespServer } from '../../../../../src/store/server/connection/resp-server.js';
 import { Instruments } from '../../../../../src/store/server/monitoring/instruments.js';
-import { MaintenanceNotifications } from '../../../../../src/store/server/pubsub/maintenance-notifications.js';
 import { settingsOf } from '../../../../harness/settings.js';
 import { FakeGroup } from '../../../../unit/store/server/fake-group.js';
 
@@ -29,7 +28,6 @@ const server = new RespServer({
   shutdown: () => {},
   warn: () => {},
 });
-new MaintenanceNotifications(server);
 
 let listener: Listener;
 let redis: Redis;

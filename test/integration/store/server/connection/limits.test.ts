@@ -17,8 +17,9 @@ const waiting: Client[] = [];
 function wait(client: Client): ServerResult {
   if (client.inMulti) return null;
   waiting.push(client);
-  client.onUnblock = (how) =>
-    client.resolve(how === 'timeout' ? null : new ErrorReply('UNBLOCKED'));
+  client.allowUnblock((how) =>
+    client.resolve(how === 'timeout' ? null : new ErrorReply('UNBLOCKED')),
+  );
   return DEFERRED;
 }
 const waitCommand = rowsOf('server', 'connection')('test|wait', 2, [], wait, {
@@ -297,12 +298,12 @@ describe('replies', () => {
   test('are suppressed in the CLIENT REPLY modes SKIP and OFF, while the commands still run', async () => {
     const one = client();
     await one.lines('PING').expect('+PONG\r\n');
-    onlySession().replyMode = 'skip';
+    onlySession().replyMode.turn('skip');
     await one.lines('SET a 1', 'PING').expect('+PONG\r\n');
-    onlySession().replyMode = 'off';
+    onlySession().replyMode.turn('off');
     one.lines('SET a 2', 'GET a', 'PING');
     await until(() => node.server.stats.commandsProcessed >= 6);
-    onlySession().replyMode = 'on';
+    onlySession().replyMode.turn('on');
     await one.lines('GET a').expect('$1\r\n2\r\n');
   });
 

@@ -8,6 +8,7 @@ import { encodeReply } from '../../../../../src/store/resp/encoder.js';
 import { ErrorReply, NULL_ARRAY } from '../../../../../src/store/resp/reply.js';
 import { BlockedClients } from '../../../../../src/store/server/blocking/blocked-clients.js';
 import { PopReturns } from '../../../../../src/store/server/blocking/pop-returns.js';
+import { ReadMode } from '../../../../../src/store/server/client-state.js';
 import { SHUTDOWN_GATE } from '../../../../../src/store/server/gates.js';
 import { InternalWrite } from '../../../../../src/store/server/internal-write.js';
 import type { Server } from '../../../../../src/store/server/server.js';
@@ -17,13 +18,9 @@ let fake: FakeServer;
 let server: Server;
 let blocked: BlockedClients;
 let returns: PopReturns;
-let disconnect: (client: FakeClient) => void;
 
 beforeEach(() => {
   server = fake = new FakeServer();
-  server.onClientClosed = (listener) => {
-    disconnect = listener;
-  };
   returns = new PopReturns(server.group);
   blocked = new BlockedClients(server, new Rng(1), returns);
   const { ownPops } = server.group.machine;
@@ -36,7 +33,7 @@ beforeEach(() => {
 
 function block(line: string, client = fake.connect()): FakeClient {
   const args = line.split(' ');
-  server.onWait!(client, server.commands.find(args) as Command, args);
+  blocked.block(client, server.commands.find(args) as Command, args);
   return client;
 }
 
@@ -48,7 +45,7 @@ function apply(line: string): void {
 
 /** Proposes a push to `k` through this node, which an early pop follows. */
 function push(...elements: string[]): void {
-  const onEnd = server.pushes!.add(fake.connect(), 0, 'k', 'list', elements.length);
+  const onEnd = blocked.pushes.add(fake.connect(), 0, 'k', 'list', elements.length);
   const args = ['RPUSH', 'k', ...elements];
   fake.group.write(new InternalWrite(args, 0, 0, (_, applied) => onEnd?.(applied)));
   blocked.serveEarly();
@@ -83,8 +80,8 @@ function returnAfter(ms: number): void {
 describe.each<[string, (client: FakeClient) => void, string]>([
   ['a timeout', () => fake.clock.advance(1000), 'nil'],
   ['a timeout during an absence', () => returnAfter(1000), 'nil'],
-  ['CLIENT UNBLOCK', (client) => client.onUnblock!('timeout'), 'nil'],
-  ['CLIENT UNBLOCK ERROR', (client) => client.onUnblock!('error'), 'UNBLOCKED'],
+  ['CLIENT UNBLOCK', (client) => client.unblock('timeout'), 'nil'],
+  ['CLIENT UNBLOCK ERROR', (client) => client.unblock('error'), 'UNBLOCKED'],
 ])('%s', (_, interrupt, reply) => {
   test.each([
     ['an early pop', () => push('1', '2')],
@@ -132,16 +129,16 @@ test('a served client leaves no timer behind, and WAIT covers its pop', () => {
   commit();
   fake.clock.advance(0);
   expect(fake.clock.timers.size).toBe(timers);
-  expect([worker.lastWriteIndex, server.writer]).toEqual([fake.group.appliedIndex, null]);
+  expect([worker.activity.lastWriteIndex, server.writer]).toEqual([fake.group.appliedIndex, null]);
 });
 
 test('only the pops of clients that have left, or may have during an absence, are cancelled', () => {
   fake.clock.advance(5000);
   const workers = [0, 1, 1.5, 0].map((timeout) => block(`BLPOP k ${timeout}`));
   apply('RPUSH k 1 2 3 4');
-  disconnect(workers[0]!);
+  blocked.forget(workers[0]!);
   returnAfter(1000);
-  for (const worker of workers) worker.onUnblock!('timeout');
+  for (const worker of workers) worker.unblock('timeout');
   expect(fake.group.writes.map((pop) => pop.isCancelled)).toEqual([true, true, false, false]);
 });
 
@@ -217,7 +214,7 @@ describe('the first check', () => {
   test('needs a read index unless it pops, or a READONLY client reads', () => {
     apply('XADD s 1-1 f old');
     apply('RPUSH k 1');
-    const readOnly = () => Object.assign(fake.connect(), { readOnlyMode: true });
+    const readOnly = () => Object.assign(fake.connect(), { readMode: new ReadMode('local') });
     const clients = [
       block('BLPOP k 0'),
       block('XREAD BLOCK 0 STREAMS s 0', readOnly()),
@@ -239,8 +236,8 @@ describe('the first check', () => {
 
   test('pops nothing for clients that have left or were unblocked meanwhile', () => {
     const workers = [block('BLPOP k 0'), block('BLPOP k 0')];
-    disconnect(workers[0]!);
-    workers[1]!.onUnblock!('timeout');
+    blocked.forget(workers[0]!);
+    workers[1]!.unblock('timeout');
     push('1', '2');
     fake.group.admitReads();
     commit();
@@ -252,10 +249,10 @@ describe('the first check', () => {
     const endOfTurn = vi.spyOn(fake.clock, 'endOfTurn').mockImplementation(() => {});
     const worker = block(`BLPOP ${Array.from({ length: 2500 }, (_, i) => `k${i}`).join(' ')} 0`);
     for (const [turn, [run]] of endOfTurn.mock.calls.entries()) {
-      if (turn === turns) disconnect(worker);
+      if (turn === turns) blocked.forget(worker);
       run();
     }
-    expect([server.waits.keys, fake.group.writes, fake.group.reads]).toEqual([0, [], []]);
+    expect([blocked.counts.keys, fake.group.writes, fake.group.reads]).toEqual([0, [], []]);
   });
 });
 
@@ -285,7 +282,7 @@ test('a client whose pop finds nothing gets what its other key has gained meanwh
 
 test.each([[[0, 1]], [[1, 2]], [[3, 2]]])('clients keep their order when %j leave', (leaving) => {
   const workers = [0, 1, 2, 3].map(() => block('BLPOP k k 0'));
-  for (const at of leaving) disconnect(workers[at]!);
+  for (const at of leaving) blocked.forget(workers[at]!);
   apply('RPUSH k 1');
   workers.push(block('BLPOP k 0'));
   apply('RPUSH k 2');
@@ -309,8 +306,8 @@ test.each([
   }
   workers.push(block('XREAD BLOCK 0 STREAMS s $'));
   const counts = order.map((at) => {
-    disconnect(workers[at]!);
-    return `${server.waits.keys}/${server.waits.groupKeys}`;
+    blocked.forget(workers[at]!);
+    return `${blocked.counts.keys}/${blocked.counts.groupKeys}`;
   });
   expect(counts.join(' ')).toBe(expected);
 });

@@ -141,7 +141,7 @@ describe('CONFIG', () => {
   });
 
   it('SET slowlog-max-len shortens the slow log at once', () => {
-    const client = { remote: '', name: '', user: { name: 'ann' } };
+    const client = { remote: '', metadata: { name: '' }, user: { name: 'ann' } };
     for (const key of ['a', 'b']) server.instruments.slowlog.note(['get', key], 1e9, client, NOW);
     run('config', 'set', 'slowlog-max-len', '1');
     expect(run('slowlog', 'len')).toBe(1);
@@ -177,7 +177,7 @@ describe('SLOWLOG and LATENCY', () => {
     server.instruments.slowlog.note(
       ['get', 'a'],
       12_345,
-      { remote: 'h:1', name: 'n', user: { name: 'ann' } },
+      { remote: 'h:1', metadata: { name: 'n' }, user: { name: 'ann' } },
       NOW,
     );
     expect(run('slowlog', 'get')).toEqual([[0, NOW / 1000, 12_345, ['get', 'a'], 'h:1', 'n']]);

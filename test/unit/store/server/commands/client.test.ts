@@ -23,8 +23,8 @@ const run = (...args: string[]): ReturnType<FakeServer['run']> => server.run(cal
 
 describe('CLIENT LIST and INFO', () => {
   it('prints the fields of Valkey 9 in its order', () => {
-    caller.name = 'worker';
-    caller.libName = 'ioredis';
+    caller.metadata.name = 'worker';
+    caller.metadata.libName = 'ioredis';
     expect(plain(run('client', 'info'))).toBe(
       'id=1 addr=127.0.0.1:40001 laddr=127.0.0.1:6379 fd=-1 name=worker age=5 idle=1 ' +
         'flags=N capa= db=0 sub=0 psub=0 ssub=0 multi=-1 watch=0 qbuf=0 qbuf-free=0 argv-mem=0 ' +
@@ -35,10 +35,10 @@ describe('CLIENT LIST and INFO', () => {
 
   it('marks subscribers, transactions and properties', () => {
     const other = server.connect();
-    other.subscriptions = { channels: 1, patterns: 2, shardChannels: 0 };
+    Object.assign(other.subscriptions, { channels: 1, patterns: 2, shardChannels: 0 });
     other.inMulti = true;
     other.queuedCommands = 4;
-    other.noEvict = true;
+    other.metadata.noEvict = true;
     expect(plain(run('client', 'list', 'id', '2'))).toMatch(
       / flags=Pxe capa= db=0 sub=1 psub=2 ssub=0 multi=4 /,
     );
@@ -48,7 +48,12 @@ describe('CLIENT LIST and INFO', () => {
     // ACL SETUSER accepts these characters, but Python treats some as line breaks.
     const unusualNames = ['a\u2028b', 'a\u0085b', 'a\x1cb', 'a\u00a0b', '\x9b1m'];
     for (const name of ['Zoë', 'a=b', ...unusualNames]) {
-      caller.user = new User(9, Buffer.from(name).latin1Slice(), new UserRules(allCommands), 0);
+      caller.auth.user = new User(
+        9,
+        Buffer.from(name).latin1Slice(),
+        new UserRules(allCommands),
+        0,
+      );
       const line = Buffer.from(String(plain(run('client', 'list'))), 'latin1').toString();
       const shown = / user=(\S*) redir=/.exec(line)![1]!;
       expect(shown).toEqual(unusualNames.includes(name) ? expect.stringMatching(/^[!-~]+$/) : name);
@@ -99,10 +104,11 @@ describe('the filters of CLIENT LIST', () => {
     [['idle', '999999'], []],
   ])('select the clients that match %j', (filter, expected) => {
     const worker = server.connect();
-    worker.name = 'worker';
+    worker.metadata.name = 'worker';
     worker.subscriptions.channels = 1;
     const other = server.connect();
-    Object.assign(other, { db: 3, libName: 'jobs', libVersion: '7', followsRedirects: true });
+    other.select(3);
+    Object.assign(other.metadata, { libName: 'jobs', libVersion: '7', followsRedirects: true });
     const lines = String(plain(run('client', 'list', ...filter)));
     expect([...lines.matchAll(/^id=(\d+) /gm)].map((match) => match[1])).toEqual(expected);
   });
@@ -128,7 +134,7 @@ describe('CLIENT SETNAME and SETINFO', () => {
     expect(run('client', 'setname', '')).toBe(OK);
     expect(run('client', 'getname')).toBeNull();
     expect(run('client', 'setinfo', 'LIB-VER', '5.0')).toBe(OK);
-    expect(caller.libVersion).toBe('5.0');
+    expect(caller.metadata.libVersion).toBe('5.0');
     expect(errorOf(run('client', 'setinfo', 'lib-name', 'a\n'))).toBe(
       'ERR lib-name cannot contain spaces, newlines or special characters.',
     );
@@ -211,13 +217,13 @@ describe('CLIENT PAUSE', () => {
 describe('CLIENT REPLY', () => {
   it('turns replies off, on, and skips one', () => {
     expect(run('client', 'reply', 'skip')).toBe(NO_REPLY);
-    expect(caller.replyMode).toBe('skip');
-    caller.replyMode = 'on';
+    expect(caller.replyMode.sending).toBe('skip');
+    caller.replyMode.sending = 'on';
     expect(run('client', 'reply', 'off')).toBe(NO_REPLY);
     expect(run('client', 'reply', 'skip')).toBe(NO_REPLY);
-    expect(caller.replyMode).toBe('off');
+    expect(caller.replyMode.sending).toBe('off');
     expect(run('client', 'reply', 'on')).toBe(OK);
-    expect(caller.replyMode).toBe('on');
+    expect(caller.replyMode.sending).toBe('on');
     expect(errorOf(run('client', 'reply', 'x'))).toBe('ERR syntax error');
   });
 });
@@ -226,9 +232,9 @@ describe('CLIENT NO-EVICT, NO-TOUCH, UNBLOCK, CAPA', () => {
   it("set the client's flags", () => {
     expect(run('client', 'no-evict', 'ON')).toBe(OK);
     expect(run('client', 'no-touch', 'on')).toBe(OK);
-    expect([caller.noEvict, caller.noTouch]).toEqual([true, true]);
+    expect([caller.metadata.noEvict, caller.metadata.noTouch]).toEqual([true, true]);
     run('client', 'no-touch', 'off');
-    expect(caller.noTouch).toBe(false);
+    expect(caller.metadata.noTouch).toBe(false);
     expect(errorOf(run('client', 'no-touch', 'x'))).toBe('ERR syntax error');
     expect(run('client', 'capa', 'redirect')).toBe(OK);
   });
@@ -236,7 +242,7 @@ describe('CLIENT NO-EVICT, NO-TOUCH, UNBLOCK, CAPA', () => {
   it('UNBLOCK returns 0 for a client that is not blocked', () => {
     const other = server.connect();
     expect(run('client', 'unblock', '2')).toBe(0);
-    other.onUnblock = (how) => other.resolve(how);
+    other.allowUnblock((how) => other.resolve(how));
     expect(run('client', 'unblock', '2', 'ERROR')).toBe(1);
     expect(other.resolved).toEqual(['error']);
     expect(run('client', 'unblock', '77')).toBe(0);

@@ -13,7 +13,7 @@ beforeEach(() => {
   server = new FakeServer();
   server.group.leads = false;
   caller = server.connect();
-  caller.lastWriteIndex = 40;
+  caller.activity.lastWriteIndex = 40;
 });
 
 const run = (...args: string[]): ReturnType<FakeServer['run']> => server.run(caller, ...args);
@@ -38,7 +38,7 @@ it("WAITAOF on a follower uses the leader's replication progress", async () => {
 
 it('WAITAOF at the leader replies at once if enough members have the write', () => {
   server.group.leads = true;
-  caller.lastWriteIndex = 7;
+  caller.activity.lastWriteIndex = 7;
   expect(run('waitaof', '0', '1', '0')).toEqual([1, 1]);
   expect(server.group.asked).toEqual([]);
 });

@@ -16,7 +16,7 @@ import { setConfig, settingsOf } from '../../../../harness/settings.js';
 import { NOW } from '../fake-group.js';
 import { FakeServer } from '../fake-server.js';
 
-const client = { remote: '1.2.3.4:5', name: 'worker', user: { name: 'ann' } };
+const client = { remote: '1.2.3.4:5', metadata: { name: 'worker' }, user: { name: 'ann' } };
 
 describe('slowlog', () => {
   it('keeps commands at or above the threshold, newest first', () => {

@@ -1,6 +1,6 @@
 // The order in which input from several connections is processed.
 
-import { afterEach, beforeEach, expect, test } from 'vitest';
+import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { resp } from '../../../../../harness/raw-client.js';
 import { until } from '../../../../../harness/waiting.js';
 import { FakeConnection } from '../../../../../unit/store/server/wire.js';
@@ -13,7 +13,8 @@ let started: string[];
 beforeEach(() => {
   node = makeServer();
   started = [];
-  node.server.onCommand = (_, args) => started.push(args[1]!);
+  vi.spyOn(node.server.monitor, 'isActive', 'get').mockReturnValue(true);
+  node.server.monitor.showCommand = (_, args) => started.push(args[1]!);
 });
 
 afterEach(() => node.server.close());

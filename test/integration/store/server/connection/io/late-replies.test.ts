@@ -22,7 +22,7 @@ function take(client: Client, args: readonly string[], server: Server): ServerRe
         retries.push(attempt);
         return;
       }
-      client.lastWriteIndex = server.group.appliedIndex;
+      client.activity.noteWrite(server.group.appliedIndex);
       client.resolve(reply);
     });
     server.group.write(write);

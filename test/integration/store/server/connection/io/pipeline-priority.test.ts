@@ -67,7 +67,9 @@ async function sendPipeline(key: string, mib: number): Promise<SentPipeline> {
 
 /** Waits for the server, because the size of the kernel's buffers differs between systems. */
 async function received({ socket, session }: SentPipeline): Promise<void> {
-  await until(() => socket.writableLength === 0 && session.receivedBytes === socket.bytesWritten);
+  await until(
+    () => socket.writableLength === 0 && session.activity.receivedBytes === socket.bytesWritten,
+  );
 }
 
 /** Reads the replies once everything is sent, and checks that each write has run once. */
@@ -104,7 +106,7 @@ function usedBytes(): number {
 
 test('pipelines that each nearly fill a share all finish, within the memory limit', async () => {
   let peakBytes = 0;
-  node.server.beforeFlush = () => {
+  node.unsentPops.beforeFlush = () => {
     peakBytes = Math.max(peakBytes, usedBytes());
   };
   const keys = ['a', 'b', 'c', 'd', 'e', 'f'];

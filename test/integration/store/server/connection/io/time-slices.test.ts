@@ -178,7 +178,7 @@ test('large replies count toward the average command cost by which a client is s
   await one.send(resp('SET', 'a', value)).expect('+OK\r\n');
   for (let i = 0; i < 8; i++) await one.lines('GET a').expect(`$${value.length}\r\n${value}\r\n`);
   const [session] = node.server.clients.values();
-  expect(session!.meanMicros).toBeGreaterThan(CHEAP_COMMAND_MICROS);
+  expect(session!.activity.meanMicros).toBeGreaterThan(CHEAP_COMMAND_MICROS);
 });
 
 test('newly arriving slow commands do not starve fast commands', async () => {
@@ -227,7 +227,7 @@ test('the writes of a slow client share a commit within their budget', async () 
   const one = client();
   await one.lines('PING').expect('+PONG\r\n');
   const [session] = node.server.clients.values();
-  session!.meanMicros = 5_000;
+  Object.assign(session!.activity, { meanMicros: 5_000 });
   node.group.automatic = false;
   one.send(resp('INCR', 'a').repeat(20));
   await until(() => node.group.writes.length > 0);

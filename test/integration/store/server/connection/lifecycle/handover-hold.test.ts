@@ -1,7 +1,7 @@
 // Which commands a leader holds during a planned handover, and which of them it drops.
 
 import { afterEach, beforeEach, expect, onTestFinished, test, vi } from 'vitest';
-import { HandoverHold } from '../../../../../../src/store/server/connection/lifecycle/handover-hold.js';
+import type { HandoverHold } from '../../../../../../src/store/server/connection/lifecycle/handover-hold.js';
 import { atlasSettings } from '../../../../../../src/store/settings/atlas-settings.js';
 import { RawClient } from '../../../../../harness/raw-client.js';
 import { ask } from '../../../../../harness/resp-client.js';
@@ -16,7 +16,7 @@ let client: RawClient;
 
 beforeEach(async () => {
   node = await startServer();
-  hold = new HandoverHold(node.server, async () => {});
+  hold = node.server.features!.handover;
   subscriber = connect();
   client = connect();
   await subscriber.lines('SUBSCRIBE +switch-master').answer(/:1\r\n/);

@@ -194,7 +194,7 @@ describe('nothing returns, and nothing more is logged, if the client', () => {
     const sessions = [...node.server.clients.values()];
     await until(() => sessions.every(({ hasEnded }) => hasEnded));
     // A busy machine must not turn this into a stall.
-    for (const session of sessions) session.lastActiveAt = node.group.now() + 60_000;
+    for (const session of sessions) session.activity.touch(node.group.now() + 60_000);
     commitOneEntry();
     expect(await client.closed()).toBe('$1\r\na\r\n');
     expect([node.group.writes, await call('LLEN k')]).toEqual([[], '2']);

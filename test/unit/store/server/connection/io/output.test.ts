@@ -29,7 +29,7 @@ function newClient(rng: Rng, protocol: 2 | 3) {
   };
   const settings = { values: { clientOutputBufferLimit: { normal: { hard: 0 } } } };
   const owner = {
-    protocol,
+    replyMode: { protocol },
     server: { settings, stats: { bytesOut: 0 } },
     needsFlush() {},
     chargeOutput() {},
