@@ -36,7 +36,7 @@ await buildBundles('programs', [
       smtp: 'dist/mail/node/main.js',
       proxy: 'dist/mail/proxy/main.js',
       policy: 'dist/mail/policy/main.js',
-      cli: 'dist/cli/frame/program.js',
+      cli: 'dist/programs/cli.js',
     },
     platform: 'node',
     // These packages read their own files at run time, and load only if gRPC is on.

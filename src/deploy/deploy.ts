@@ -14,6 +14,7 @@ import type { CliSession } from '../cli/frame/session.js';
 import { type Answer, STATUS, usageError } from '../cli/frame/subcommand.js';
 import type { Terminal } from '../cli/frame/terminal.js';
 import { allFindings } from '../cli/monitoring/all-findings.js';
+import { MAIL_CHECKS } from '../mail/diagnostics/checks.js';
 import { mailSettings } from '../mail/settings/settings.js';
 import { DeployBackups } from './backup/backups.js';
 import { ClusterProbe, type LiveNode } from './cluster/cluster-probe.js';
@@ -353,7 +354,7 @@ class DeploySteps implements DeployOperation {
       .find(({ isStore }) => !isStore)
       ?.settings.value(mailSettings.namespace);
     const findings = await cluster.use(null, (session) =>
-      allFindings(session, view, namespace ?? null),
+      allFindings(session, view, MAIL_CHECKS, namespace ?? null),
     );
     for (const { member, what } of findings) warn(`doctor: ${member}${member && ': '}${what}`);
   }

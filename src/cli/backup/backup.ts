@@ -28,84 +28,96 @@ import { table } from '../frame/table.js';
 import { atEachShard } from '../shards/each-shard.js';
 import { askAboutShards } from '../shards/shard-view.js';
 import { IDENTITY_OPTION, KEYGEN_SUBCOMMAND, parseRecipients } from './backup-keys.js';
-import { withBackupSource, withReadableBackups } from './backup-source.js';
+import { type DeploymentBackups, withBackupSource, withReadableBackups } from './backup-source.js';
 
 const TARGET_HELP = 'directory, s3://bucket/prefix or gs://bucket/prefix';
 const SOURCE_HELP = 'directory, s3:// or gs:// URL, or deployment directory';
 const FROM_FLAG: SubcommandOption = { flags: '--from <place>', help: SOURCE_HELP, isNeeded: true };
 
-export const BACKUP_SUBCOMMANDS: readonly Subcommand[] = [
-  {
-    name: 'backup create',
-    help: 'back up each shard from a follower (the default subcommand)',
-    options: [
-      { flags: '--to <place>', help: TARGET_HELP, isNeeded: true },
-      {
-        flags: '--recipient <key>',
-        help: "public key to encrypt to; may be repeated (default: the members' backup_recipients)",
-        isRepeatable: true,
-        read: parseRecipients,
-      },
-    ],
-    isDefault: true,
-    run: backUpAllShards,
-  },
-  {
-    name: 'backup list',
-    help: 'list backups',
-    options: [FROM_FLAG],
-    isDefault: false,
-    run: ({ session, given: { from } }) =>
-      withBackupSource(session, String(from), (place) => showBackups(place, session)),
-  },
-  {
-    name: 'backup verify',
-    help: 'load backups and check their integrity',
-    options: [
-      FROM_FLAG,
-      IDENTITY_OPTION,
-      { flags: '--metadata-only', help: 'check only that no file is missing, which needs no key' },
-    ],
-    run: verifyBackups,
-  },
-  {
-    name: 'backup check',
-    help: 'test that this user can write to a location and read its backups',
-    options: [{ flags: '--to <place>', help: TARGET_HELP, isNeeded: true }],
-    run: checkTarget,
-  },
-  KEYGEN_SUBCOMMAND,
-];
+export function backupSubcommands(deployments: DeploymentBackups): Subcommand[] {
+  return [
+    {
+      name: 'backup create',
+      help: 'back up each shard from a follower (the default subcommand)',
+      options: [
+        { flags: '--to <place>', help: TARGET_HELP, isNeeded: true },
+        {
+          flags: '--recipient <key>',
+          help: "public key to encrypt to; may be repeated (default: the members' backup_recipients)",
+          isRepeatable: true,
+          read: parseRecipients,
+        },
+      ],
+      isDefault: true,
+      run: backUpAllShards,
+    },
+    {
+      name: 'backup list',
+      help: 'list backups',
+      options: [FROM_FLAG],
+      isDefault: false,
+      run: ({ session, given: { from } }) =>
+        withBackupSource(session, deployments, String(from), (place) =>
+          showBackups(place, session),
+        ),
+    },
+    {
+      name: 'backup verify',
+      help: 'load backups and check their integrity',
+      options: [
+        FROM_FLAG,
+        IDENTITY_OPTION,
+        {
+          flags: '--metadata-only',
+          help: 'check only that no file is missing, which needs no key',
+        },
+      ],
+      run: (call) => verifyBackups(call, deployments),
+    },
+    {
+      name: 'backup check',
+      help: 'test that this user can write to a location and read its backups',
+      options: [{ flags: '--to <place>', help: TARGET_HELP, isNeeded: true }],
+      run: checkTarget,
+    },
+    KEYGEN_SUBCOMMAND,
+  ];
+}
 
-export const LOG_SUBCOMMAND: Subcommand = {
-  name: 'log',
-  args: '<key>',
-  help: 'print the write history of a key',
-  options: [
-    { ...FROM_FLAG, flags: '--from <path>', help: `data directory, or backups: ${SOURCE_HELP}` },
-    IDENTITY_OPTION,
-  ],
-  async run({ session, args: [key = ''], given }) {
-    const { explainEmptyLog, findLogDamage, keyLog } = await import('../restore/key-log.js');
-    return withReadableBackups(session, given, async (place) => {
-      const events = await keyLog(place, key, session.variable);
-      const { problems, hasGap } = await findLogDamage(place);
-      const isDamaged = problems.length > 0;
-      for (const problem of problems) session.terminal.error(problem);
-      if (isDamaged)
-        session.terminal.error(`The log has a gap, so writes to ${key} may be missing.`);
-      else if (events.length === 0 && !session.isJson) {
-        session.terminal.error(await explainEmptyLog(place, key));
-      }
-      const none = isDamaged ? [] : [`${given.from} contains no writes to ${key}`];
-      return {
-        lines: events.length === 0 ? none : events.map(({ line }) => line),
-        data: events.map(({ line: _, ...event }) => event),
-        status: hasGap ? STATUS.failed : STATUS.done,
-      };
-    });
-  },
-};
+export function logSubcommand(deployments: DeploymentBackups): Subcommand {
+  return {
+    name: 'log',
+    args: '<key>',
+    help: 'print the write history of a key',
+    options: [
+      { ...FROM_FLAG, flags: '--from <path>', help: `data directory, or backups: ${SOURCE_HELP}` },
+      IDENTITY_OPTION,
+    ],
+    run: (call) => showKeyLog(call, deployments),
+  };
+}
+
+async function showKeyLog(call: CliCall, deployments: DeploymentBackups): Promise<Answer> {
+  const { session, args, given } = call;
+  const [key = ''] = args;
+  const { explainEmptyLog, findLogDamage, keyLog } = await import('../restore/key-log.js');
+  return withReadableBackups(call, deployments, async (place) => {
+    const events = await keyLog(place, key, session.variable);
+    const { problems, hasGap } = await findLogDamage(place);
+    const isDamaged = problems.length > 0;
+    for (const problem of problems) session.terminal.error(problem);
+    if (isDamaged) session.terminal.error(`The log has a gap, so writes to ${key} may be missing.`);
+    else if (events.length === 0 && !session.isJson) {
+      session.terminal.error(await explainEmptyLog(place, key));
+    }
+    const none = isDamaged ? [] : [`${given.from} contains no writes to ${key}`];
+    return {
+      lines: events.length === 0 ? none : events.map(({ line }) => line),
+      data: events.map(({ line: _, ...event }) => event),
+      status: hasGap ? STATUS.failed : STATUS.done,
+    };
+  });
+}
 
 /** Fails if slots migrate meanwhile, because their keys may be in neither shard's backup. */
 async function backUpAllShards({ session, given }: CliCall): Promise<Answer> {
@@ -228,13 +240,14 @@ async function showBackups(place: BackupTarget, session: CliSession): Promise<An
   return { lines: [...lines, ...damage, ...broken.map(({ problem }) => problem)], data };
 }
 
-async function verifyBackups({ session, given }: CliCall): Promise<Answer> {
+async function verifyBackups(call: CliCall, deployments: DeploymentBackups): Promise<Answer> {
+  const { session, given } = call;
   const { verify: verifyAll } = await import('../restore/verify.js');
   const unreachable: string[] = [];
   const isMetadataOnly = given.metadataOnly === true;
   const data = await withReadableBackups(
-    session,
-    given,
+    call,
+    deployments,
     (place) => verifyAll(place, session.terminal.error, { isMetadataOnly }),
     (problem) => {
       unreachable.push(problem);

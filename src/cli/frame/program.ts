@@ -1,6 +1,7 @@
-// The helios-cli entry point. It uses only the Redis protocol, so it works with any node without
-// extra configuration. Commands that change members or keys are never retried, because they could
-// run twice.
+// The frame of helios-cli: global options, help, the session and the exit status. It knows no
+// subcommand; programs/cli.ts passes them in. helios-cli uses only the Redis protocol, so it works
+// with any node without extra configuration. Commands that change members or keys are never
+// retried, because they could run twice.
 
 import { readFileSync } from 'node:fs';
 import { isIPv6 } from 'node:net';
@@ -17,90 +18,14 @@ import { jsonOf } from '../../client/jobs/json-text.js';
 import { REDACTED } from '../../config/kinds.js';
 import { InvalidValue } from '../../config/problem.js';
 import { readSecret } from '../../config/secret-file.js';
-import { DEPLOY_SUBCOMMAND } from '../../deploy/cli/deploy.js';
-import { INIT_SUBCOMMANDS } from '../../deploy/cli/init.js';
-import { MAIL_OVERRIDE_SUBCOMMANDS } from '../../mail/cli/limits/overrides.js';
-import { MAIL_LIMITS_SUBCOMMAND } from '../../mail/cli/limits/rejections.js';
-import { LIMIT_SUBCOMMANDS } from '../../mail/cli/limits/usage.js';
-import { DOMAIN_SUBCOMMANDS } from '../../mail/cli/lists/domains.js';
-import { LOGIN_STATS_SUBCOMMAND } from '../../mail/cli/lists/login-stats.js';
-import { LOGIN_SUBCOMMANDS } from '../../mail/cli/lists/logins.js';
-import { RECOVER_SUBCOMMAND } from '../../mail/cli/lists/recover.js';
-import { RESEAL_SUBCOMMAND } from '../../mail/cli/lists/reseal.js';
-import { SETTINGS_SUBCOMMANDS } from '../../mail/cli/lists/settings.js';
-import { SUPPRESSION_SUBCOMMANDS } from '../../mail/cli/lists/suppressions.js';
-import { TOKEN_SUBCOMMAND } from '../../mail/cli/lists/token.js';
-import { MAIL_NODE_SUBCOMMANDS } from '../../mail/cli/nodes/nodes.js';
-import { FORGET_RECIPIENTS_SUBCOMMAND } from '../../mail/cli/nodes/recipients.js';
-import { MAIL_TEST_SUBCOMMAND } from '../../mail/cli/nodes/smtp-test.js';
-import { QUEUE_SUBCOMMANDS } from '../../mail/cli/queue/queue.js';
 import { commandLine, hideInProcessList, packageVersion } from '../../platform/process.js';
-import { BACKUP_SUBCOMMANDS, LOG_SUBCOMMAND } from '../backup/backup.js';
-import { IMPORT_SUBCOMMAND } from '../import/import-subcommand.js';
-import { JOB_CHANGE_SUBCOMMANDS } from '../jobs/job-changes.js';
-import { JOB_SCHEDULE_SUBCOMMANDS } from '../jobs/job-schedules.js';
-import { JOB_SUBCOMMANDS, withPrefixOption } from '../jobs/jobs.js';
-import { DATA_SUBCOMMANDS } from '../keys/data.js';
-import { FEED_SUBCOMMANDS } from '../keys/feeds.js';
-import { KEY_RULE_SUBCOMMANDS } from '../keys/key-rules.js';
-import { MEMBER_SUBCOMMANDS } from '../members/members.js';
-import { DASHBOARD_SUBCOMMAND } from '../monitoring/dashboard.js';
-import { DOCTOR_SUBCOMMAND } from '../monitoring/doctor.js';
-import { EVENTS_SUBCOMMAND } from '../monitoring/events.js';
-import { STATUS_SUBCOMMAND } from '../monitoring/status.js';
-import { TOP_SUBCOMMAND } from '../monitoring/top.js';
-import { USAGE_SUBCOMMANDS } from '../monitoring/usage.js';
-import { RESTORE_SUBCOMMAND } from '../restore/restore-subcommand.js';
-import { SHARD_SUBCOMMANDS } from '../shards/shards.js';
 import { runAudited } from './audit.js';
 import { completionSubcommand } from './completion.js';
 import { CliError, UnreachableError, withCliError } from './errors.js';
 import { type ClientProfile, readProfile } from './profile.js';
 import { CliSession } from './session.js';
-import { type Flags, STATUS, type Subcommand } from './subcommand.js';
+import { type Flags, type HelpSection, STATUS, type Subcommand } from './subcommand.js';
 import type { Terminal } from './terminal.js';
-
-export { askLine } from '../../platform/terminal.js';
-export { terminalOn } from './terminal.js';
-
-const HELP_SECTIONS: readonly (readonly [heading: string, subcommands: readonly Subcommand[]])[] = [
-  [
-    'Cluster:',
-    [STATUS_SUBCOMMAND, DOCTOR_SUBCOMMAND, TOP_SUBCOMMAND, EVENTS_SUBCOMMAND, DASHBOARD_SUBCOMMAND],
-  ],
-  ['Deployment:', [...INIT_SUBCOMMANDS, DEPLOY_SUBCOMMAND]],
-  ['Resource use:', USAGE_SUBCOMMANDS],
-  ['Members:', MEMBER_SUBCOMMANDS],
-  ['Sharding:', SHARD_SUBCOMMANDS],
-  ['Backups:', [...BACKUP_SUBCOMMANDS, RESTORE_SUBCOMMAND, LOG_SUBCOMMAND]],
-  ['Keys:', [...DATA_SUBCOMMANDS, ...KEY_RULE_SUBCOMMANDS, ...FEED_SUBCOMMANDS, IMPORT_SUBCOMMAND]],
-  ['Rate limits:', LIMIT_SUBCOMMANDS],
-  ['Mail queue:', QUEUE_SUBCOMMANDS],
-  [
-    'SMTP nodes:',
-    [
-      ...MAIL_NODE_SUBCOMMANDS,
-      MAIL_TEST_SUBCOMMAND,
-      MAIL_LIMITS_SUBCOMMAND,
-      ...MAIL_OVERRIDE_SUBCOMMANDS,
-      FORGET_RECIPIENTS_SUBCOMMAND,
-      ...SETTINGS_SUBCOMMANDS,
-      ...LOGIN_SUBCOMMANDS,
-      LOGIN_STATS_SUBCOMMAND,
-      ...DOMAIN_SUBCOMMANDS,
-      ...SUPPRESSION_SUBCOMMANDS,
-      TOKEN_SUBCOMMAND,
-      RESEAL_SUBCOMMAND,
-      RECOVER_SUBCOMMAND,
-    ],
-  ],
-  [
-    'Job queues:',
-    [JOB_SUBCOMMANDS, JOB_CHANGE_SUBCOMMANDS, JOB_SCHEDULE_SUBCOMMANDS]
-      .flat()
-      .map(withPrefixOption),
-  ],
-];
 
 interface GlobalFlags {
   readonly host?: string;
@@ -147,7 +72,11 @@ Exit status:
   4  deploy rolled a node back`;
 
 /** Executes a command line and resolves with the exit status. */
-export async function runCli(args: readonly string[], terminal: Terminal): Promise<number> {
+export async function runProgram(
+  sections: readonly HelpSection[],
+  args: readonly string[],
+  terminal: Terminal,
+): Promise<number> {
   let status: number = STATUS.done;
   const program = new Command('helios-cli')
     .description('Manages a Helios cluster, its mail queue and its job queues.')
@@ -164,14 +93,13 @@ export async function runCli(args: readonly string[], terminal: Terminal): Promi
       outputError: (text, write) => write(text.replace(/AGE-SECRET-KEY-1\w+/gi, REDACTED)),
     });
   for (const [flags, help] of GLOBAL_OPTIONS) program.option(flags, help);
-  const subcommands = HELP_SECTIONS.flatMap(([, some]) => some);
-  const sections = [
-    ...HELP_SECTIONS,
-    ['Shell:', [completionSubcommand(subcommands, program.options)]] as const,
-  ];
-  for (const [heading, some] of sections) {
-    for (const subcommand of some) {
-      declare(program, subcommand, heading, async (words, given) => {
+  const completion = completionSubcommand(
+    sections.flatMap(({ subcommands }) => subcommands),
+    program.options,
+  );
+  for (const section of [...sections, { heading: 'Shell:', subcommands: [completion] }]) {
+    for (const subcommand of section.subcommands) {
+      declare(program, subcommand, section, async (words, given) => {
         status = await execute(subcommand, words, given, program.opts<GlobalFlags>(), terminal);
       });
     }
@@ -189,14 +117,19 @@ export async function runCli(args: readonly string[], terminal: Terminal): Promi
 
 type Action = (words: readonly string[], given: Flags) => Promise<void>;
 
-function declare(program: Command, subcommand: Subcommand, heading: string, action: Action): void {
+function declare(
+  program: Command,
+  subcommand: Subcommand,
+  section: HelpSection,
+  action: Action,
+): void {
   const path = subcommand.name.split(' ');
   const last = path.pop();
-  const parent = path.reduce((above, name) => parentCommand(above, name, heading), program);
+  const parent = path.reduce((above, name) => parentCommand(above, name, section), program);
   const isDefault = subcommand.isDefault ?? last === 'list';
   const command = parent.command(`${last} ${subcommand.args ?? ''}`.trim(), { isDefault });
   if (isDefault && subcommand.args === undefined) refuseOtherCommands(parent, command);
-  if (parent === program) command.helpGroup(heading);
+  if (parent === program) command.helpGroup(section.heading);
   command.description(subcommand.help).action(async () => action(command.args, command.opts()));
   for (const { flags, help, read, isNeeded = false, isRepeatable } of subcommand.options ?? []) {
     const option = new Option(flags, help).makeOptionMandatory(isNeeded);
@@ -225,27 +158,11 @@ function refuseRepetition(command: Command, option: Option): void {
   });
 }
 
-const PARENT_HELP: Readonly<Record<string, string>> = {
-  init: 'generate a production deployment, and rotate its credentials',
-  shards: 'list, add, rebalance, drain and remove shards',
-  backup: 'create, list and verify backups',
-  'key-rules': 'show and choose which keys may be evicted',
-  feeds: 'create, list and delete change feeds',
-  limits: 'show and reset the usage of a rate limit',
-  queue: 'inspect and manage queued mail',
-  jobs: 'inspect and manage queued jobs',
-  smtp: 'manage SMTP nodes, logins, domains, suppressions and rate limits',
-  settings: 'share settings among all mail nodes',
-  logins: 'manage the logins of all mail nodes',
-  domains: 'manage DKIM keys, and check DNS',
-  suppressions: 'manage the addresses that get no mail',
-};
-
-function parentCommand(above: Command, name: string, heading: string): Command {
+function parentCommand(above: Command, name: string, section: HelpSection): Command {
   const known = above.commands.find((command) => command.name() === name);
   if (known !== undefined) return known;
-  const command = above.command(name).description(PARENT_HELP[name] ?? '');
-  return above.parent === null ? command.helpGroup(heading) : command;
+  const command = above.command(name).description(section.parents?.[name] ?? '');
+  return above.parent === null ? command.helpGroup(section.heading) : command;
 }
 
 async function execute(

@@ -48,6 +48,14 @@ export interface Subcommand {
   readonly run: (call: CliCall) => Promise<Answer | undefined>;
 }
 
+/** The subcommands under one heading of --help, in their order there. */
+export interface HelpSection {
+  readonly heading: string;
+  /** The help of each parent command by its last word, such as `queue` for `queue list`. */
+  readonly parents?: Readonly<Record<string, string>>;
+  readonly subcommands: readonly Subcommand[];
+}
+
 export const STATUS = { done: 0, failed: 1, usage: 2, unknown: 3, rolledBack: 4 } as const;
 
 /** Reports options that do not fit together. */

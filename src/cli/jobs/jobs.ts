@@ -1,4 +1,4 @@
-// Subcommands for job queues (src/client/jobs). For the mail queue, see queue.ts.
+// Subcommands for job queues (src/client/jobs).
 
 import { actionText } from '../../base/reports/audit-text.js';
 import { countText, formatDuration, pluralize } from '../../base/text/quantities.js';

@@ -2,10 +2,9 @@
 
 import { hasErrorCode } from '../../base/protocol/error-replies.js';
 import type { StoreView } from '../../diagnostics/cluster-view.js';
-import { diagnose } from '../../diagnostics/diagnose.js';
+import { diagnose, type ProductChecks } from '../../diagnostics/diagnose.js';
 import type { Finding } from '../../diagnostics/findings.js';
 import { type ShardReport, slotFindings } from '../../diagnostics/slot-findings.js';
-import { MAIL_CHECKS } from '../../mail/diagnostics/checks.js';
 import { systemClock } from '../../platform/time/clock.js';
 import type { CliSession } from '../frame/session.js';
 import { shardSyncFindings } from '../shards/shard-sync.js';
@@ -18,17 +17,18 @@ const SHARDS_NOT_CHECKED: Finding = {
   advice: 'Log in as a user who may run GROUPS LIST, GROUPS MOVES and GROUPS STATUS.',
 };
 
-/** Sorts problems before warnings. A null mail `namespace` skips the mail and slot checks. */
+/** Sorts problems before warnings. A null `namespace` skips the product's and the slots' checks. */
 export async function allFindings(
   session: CliSession,
   view: StoreView,
+  checks: ProductChecks,
   namespace: string | null,
 ): Promise<Finding[]> {
   return diagnose(view, {
     products:
       namespace === null
         ? []
-        : await MAIL_CHECKS.findings(() => session.store(), view, namespace, session.db),
+        : await checks.findings(() => session.store(), view, namespace, session.db),
     slots: namespace === null ? [] : await checkSlots(session),
     shardStatus: await shardSyncFindings(session, view),
   });

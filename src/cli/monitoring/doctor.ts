@@ -6,15 +6,15 @@ import { formatEndpoint } from '../../config/endpoint.js';
 import type { StoreView } from '../../diagnostics/cluster-view.js';
 import { staleHostFindings } from '../../diagnostics/config-findings.js';
 import { withFittingAdvice } from '../../diagnostics/deployed-advice.js';
-import { CHECK_COUNT } from '../../diagnostics/diagnose.js';
+import { CHECK_COUNT, type ProductChecks } from '../../diagnostics/diagnose.js';
 import type { Finding } from '../../diagnostics/findings.js';
 import { isMemoryFull } from '../../diagnostics/resource-findings.js';
-import { mailKeyPrefix, NAMESPACE } from '../../mail/cli/nodes/nodes.js';
 import { UnreachableError } from '../frame/errors.js';
 import { NodeClient } from '../frame/node-client.js';
 import type { CliSession } from '../frame/session.js';
-import { type Answer, type CliCall, STATUS, type Subcommand } from '../frame/subcommand.js';
+import { type Answer, STATUS, type Subcommand } from '../frame/subcommand.js';
 import { wrapText } from '../frame/table.js';
+import type { CliProduct } from '../product.js';
 import { atEachShard } from '../shards/each-shard.js';
 import { allFindings } from './all-findings.js';
 import { lookAtMembers } from './cluster-watch.js';
@@ -23,27 +23,32 @@ import { summary } from './status.js';
 const CONNECT_TIMEOUT_MS = 2_000;
 const PREFIXES_SHOWN = 5;
 
-export const DOCTOR_SUBCOMMAND: Subcommand = {
-  name: 'doctor',
-  options: [NAMESPACE],
-  help: 'diagnose the cluster and suggest fixes; exits with 1 if there is a problem',
-  run: runDoctor,
-};
-
-function runDoctor({ session, given }: CliCall): Promise<Answer> {
-  return atEachShard(session, (there, isFirst) =>
-    diagnoseShard(there, isFirst ? mailKeyPrefix(given) : null, isFirst ? session.hosts : []),
-  );
+export function doctorSubcommand(product: CliProduct): Subcommand {
+  return {
+    name: 'doctor',
+    options: [product.namespaceOption],
+    help: 'diagnose the cluster and suggest fixes; exits with 1 if there is a problem',
+    run: ({ session, given }) =>
+      atEachShard(session, (there, isFirst) =>
+        diagnoseShard(
+          there,
+          product.checks,
+          isFirst ? product.namespaceOf(given) : null,
+          isFirst ? session.hosts : [],
+        ),
+      ),
+  };
 }
 
 async function diagnoseShard(
   session: CliSession,
+  checks: ProductChecks,
   namespace: string | null,
   givenHosts: CliSession['hosts'],
 ): Promise<Answer> {
   const view = await lookAtMembers(session);
   const findings = withFittingAdvice(view, [
-    ...(await allFindings(session, view, namespace)),
+    ...(await allFindings(session, view, checks, namespace)),
     ...(isMemoryFull(view.members) ? await largestPrefixFindings(session) : []),
     ...staleHostFindings(
       'the URL or profile of helios-cli',

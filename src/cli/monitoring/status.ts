@@ -9,6 +9,7 @@ import {
   numberIn,
   type StoreView,
 } from '../../diagnostics/cluster-view.js';
+import type { ProductChecks } from '../../diagnostics/diagnose.js';
 import {
   failureTolerance,
   isReplicating,
@@ -16,20 +17,25 @@ import {
   votersWithData,
 } from '../../diagnostics/failures.js';
 import { stateOf } from '../../diagnostics/member-views.js';
-import { mailKeyPrefix, NAMESPACE } from '../../mail/cli/nodes/nodes.js';
 import type { CliSession } from '../frame/session.js';
-import type { Answer, CliCall, Subcommand } from '../frame/subcommand.js';
+import type { Answer, Subcommand } from '../frame/subcommand.js';
 import { table } from '../frame/table.js';
+import type { CliProduct } from '../product.js';
 import { atEachShard } from '../shards/each-shard.js';
 import { allFindings } from './all-findings.js';
 import { lookAtMembers } from './cluster-watch.js';
 
-export const STATUS_SUBCOMMAND: Subcommand = {
-  name: 'status',
-  options: [NAMESPACE],
-  help: 'show the state and health of all members',
-  run: runStatus,
-};
+export function statusSubcommand(product: CliProduct): Subcommand {
+  return {
+    name: 'status',
+    options: [product.namespaceOption],
+    help: 'show the state and health of all members',
+    run: ({ session, given }) =>
+      atEachShard(session, (there, isFirst) =>
+        showShard(there, product.checks, isFirst ? product.namespaceOf(given) : null),
+      ),
+  };
+}
 
 const HEADING = [
   '',
@@ -44,15 +50,13 @@ const HEADING = [
   ' LAG TIME',
 ] as const;
 
-function runStatus({ session, given }: CliCall): Promise<Answer> {
-  return atEachShard(session, (there, isFirst) =>
-    showShard(there, isFirst ? mailKeyPrefix(given) : null),
-  );
-}
-
-async function showShard(session: CliSession, namespace: string | null): Promise<Answer> {
+async function showShard(
+  session: CliSession,
+  checks: ProductChecks,
+  namespace: string | null,
+): Promise<Answer> {
   const view = await lookAtMembers(session);
-  const findings = await allFindings(session, view, namespace);
+  const findings = await allFindings(session, view, checks, namespace);
   const flagged = new Set(findings.map(({ member }) => member));
   const isPlaced = view.members.some(hasPlacement);
   const hasConditions = view.members.some((member) => conditionsOf(member).length > 0);

@@ -2,7 +2,6 @@
 
 import { OperationalError } from '../../base/errors.js';
 import { bytesText, pluralize } from '../../base/text/quantities.js';
-import { isBookkeepingKey } from '../../mail/cli/restore/bookkeeping-keys.js';
 import { isoTime } from '../../platform/time/iso-time.js';
 import {
   type BackupCatalogue,
@@ -24,9 +23,11 @@ import type { Warn } from './messages.js';
 /** A larger backup is not loaded just to count its keys. */
 const COUNTED_BYTES_MAX = 16 * 2 ** 20;
 
+export type KeyFilter = (key: string) => boolean;
+
 interface ClusterChoice {
   readonly backup: StoredBackup;
-  /** Null if unknown, and 0 if there is only the bookkeeping of mail nodes. */
+  /** Null if unknown, and 0 if there are only bookkeeping keys. */
   readonly keys: number | null;
 }
 
@@ -38,8 +39,8 @@ export async function chooseCluster(
   place: BackupTarget,
   moment: RestorePoint | null,
   warn: Warn,
+  isBookkeepingKey: KeyFilter,
   matches: (backup: StoredBackup) => boolean = () => true,
-  mailNamespaces: readonly string[] = [],
 ): Promise<string | undefined> {
   const catalogue = await listBackups(place);
   const { backups } = catalogue;
@@ -53,7 +54,7 @@ export async function chooseCluster(
   if (current.length < 2) return (current[0] ?? earliest)?.[0]?.about.cluster;
   const choices: ClusterChoice[] = [];
   for (const backup of current.map((own) => backupOf(own)!))
-    choices.push({ backup, keys: await countKeys(backup, moment, mailNamespaces) });
+    choices.push({ backup, keys: await countKeys(backup, moment, isBookkeepingKey) });
   const filled = choices.filter(({ keys }) => keys !== 0);
   if (filled.length !== 1) throw ambiguityError(place, filled.length > 0 ? filled : choices);
   for (const { backup } of choices.filter(({ keys }) => keys === 0))
@@ -82,7 +83,7 @@ function succeeds(later: readonly StoredBackup[], earlier: readonly StoredBackup
 async function countKeys(
   backup: StoredBackup,
   moment: RestorePoint | null,
-  mailNamespaces: readonly string[],
+  isBookkeepingKey: KeyFilter,
 ): Promise<number | null> {
   if (backup.bytes > COUNTED_BYTES_MAX) return null;
   const source = {
@@ -95,7 +96,7 @@ async function countKeys(
   };
   try {
     return await withRestoredData(source, async ({ keyspace }) =>
-      hasData(keyspace, mailNamespaces) ? keyspace.size : 0,
+      hasData(keyspace, isBookkeepingKey) ? keyspace.size : 0,
     );
   } catch (error) {
     // A damaged backup remains a choice, whose restore reports the damage.
@@ -104,9 +105,9 @@ async function countKeys(
   }
 }
 
-function hasData({ databases }: Keyspace, mailNamespaces: readonly string[]): boolean {
+function hasData({ databases }: Keyspace, isBookkeepingKey: KeyFilter): boolean {
   return databases.some((database) =>
-    [...database.unorderedKeys(0)].some((key) => !isBookkeepingKey(key, mailNamespaces)),
+    [...database.unorderedKeys(0)].some((key) => !isBookkeepingKey(key)),
   );
 }
 

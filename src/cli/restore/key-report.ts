@@ -1,12 +1,11 @@
 // Counts what a restore of keys has done, and reports it to the operator.
 
 import { bytesText, pluralize } from '../../base/text/quantities.js';
-import type { MergedLists } from '../../mail/cli/restore/mail-lists.js';
-import { describeLoss } from '../../mail/lists/flush-markers.js';
 import { isoTime } from '../../platform/time/iso-time.js';
 import type { TimedIndex } from '../../store/backup/moment.js';
 import { type Answer, STATUS } from '../frame/subcommand.js';
 import { quoteKey } from '../import/large-values.js';
+import type { KeyMerger } from '../product.js';
 
 const EXPLANATIONS = {
   created: 'created',
@@ -23,10 +22,6 @@ const DRY_RUN_EXPLANATIONS = {
   created: 'missing from the cluster',
 } as const;
 
-const INCOMPLETE_LISTS_ADVICE =
-  "Run helios-cli smtp recover --from with scheduled backups or, within an hour of the flush, a member's " +
-  'data directory. Without such a source, run helios-cli smtp recover --accept-loss.';
-
 const EXAMPLES_MAX = 5;
 
 export class KeyRestoreReport {
@@ -40,7 +35,6 @@ export class KeyRestoreReport {
   };
   readonly #examples: { outcome: KeyOutcome; line: string }[] = [];
   #bytes = 0;
-  #lists: MergedLists | null = null;
 
   get written(): number {
     return this.#counts.created + this.#counts.replaced;
@@ -58,12 +52,8 @@ export class KeyRestoreReport {
     this.#examples.push({ outcome, line: `    ${quoteKey(key)}${where}` });
   }
 
-  addLists(lists: MergedLists): void {
-    this.#lists = lists;
-  }
-
   /** `missingSlots` lists the slots that the source lacks, and is usually empty. */
-  answer(dryRun: boolean, missingSlots: string): Answer {
+  answer(dryRun: boolean, missingSlots: string, merger: KeyMerger): Answer {
     const { written: restored } = this;
     const lines = this.#sources.map(({ from, index, time }) =>
       time === null ? `Read ${from}.` : `Read ${from} up to entry ${index} of ${time}.`,
@@ -79,13 +69,9 @@ export class KeyRestoreReport {
       );
       if (count > EXAMPLES_MAX) lines.push('    ...');
     }
-    const { lines: listLines = [], ...mailLists } = this.#lists ?? {};
-    if (listLines.length > 0) lines.push(`${verb} in the mail lists:`, ...listLines);
-    const incomplete = this.#lists?.incomplete ?? [];
-    for (const list of incomplete)
-      lines.push(`Incomplete: ${describeLoss(list)}, and the source may lack the last changes.`);
-    if (incomplete.length > 0) lines.push(INCOMPLETE_LISTS_ADVICE);
-    if (this.#examples.length === 0 && this.#lists === null) {
+    const merged = merger.report(verb);
+    lines.push(...merged.lines);
+    if (this.#examples.length === 0 && !merged.hasMerged) {
       lines.push(
         'No key matched at that point. "helios-cli log KEY" shows when a key was deleted; give --at an earlier time.',
       );
@@ -103,10 +89,10 @@ export class KeyRestoreReport {
         ...this.#counts,
         bytes: this.#bytes,
         missingSlots,
-        mailLists,
+        ...merged.data,
         sources: this.#sources,
       },
-      status: missingSlots === '' && incomplete.length === 0 ? STATUS.done : STATUS.failed,
+      status: missingSlots === '' && merged.isComplete ? STATUS.done : STATUS.failed,
     };
   }
 }

@@ -10,14 +10,10 @@ import { formatSlots, keySlot, SLOTS } from '../../base/protocol/key-slot.js';
 import { globMatches } from '../../base/text/glob.js';
 import { countText, pluralize } from '../../base/text/quantities.js';
 import { type InfoFields, infoOf } from '../../diagnostics/cluster-view.js';
-import { type FingerprintedList, MailListRestore } from '../../mail/cli/restore/mail-lists.js';
-import { OutdatedLists } from '../../mail/cli/restore/outdated-lists.js';
-import { listKeys } from '../../mail/list-keys.js';
 import { hasBackups, type StoredBackup } from '../../store/backup/catalogue.js';
 import type { RestorePoint } from '../../store/backup/moment.js';
 import { isBucket } from '../../store/backup/open-target.js';
 import type { BackupTarget } from '../../store/backup/target.js';
-import { listFingerprint } from '../../store/commands/keys/flushed-lists.js';
 import type { Database } from '../../store/keyspace/database.js';
 import { valueBytes } from '../../store/keyspace/value.js';
 import type { Machine } from '../../store/machine/machine.js';
@@ -27,9 +23,10 @@ import { runAudited } from '../frame/audit.js';
 import { CliError } from '../frame/errors.js';
 import { fieldsOf } from '../frame/replies.js';
 import type { CliSession } from '../frame/session.js';
-import type { Answer } from '../frame/subcommand.js';
+import type { Answer, CliCall } from '../frame/subcommand.js';
 import { quoteKey } from '../import/large-values.js';
 import { jobKeyPrefix } from '../jobs/jobs.js';
+import type { CliProduct, KeyMerger } from '../product.js';
 import { type KeyOutcome, KeyRestoreReport } from './key-report.js';
 import { LiveCluster } from './live-cluster.js';
 import { LiveQueues } from './live-queues.js';
@@ -47,9 +44,8 @@ export interface KeyRestoreRequest {
   /** Undefined for all databases. */
   readonly db: number | undefined;
   readonly replace: boolean;
-  readonly skipMailLists: boolean;
   readonly dryRun: boolean;
-  /** The key prefix of the mail nodes. */
+  /** The prefix of the product's keys, which are never copied. */
   readonly namespace: string;
   readonly skipEntry: readonly EntryMark[];
 }
@@ -60,10 +56,12 @@ const BATCH_BYTES_MAX = 2 ** 20;
 
 /** `action` describes the request for the audit log. */
 export async function restoreKeys(
-  session: CliSession,
+  call: CliCall,
+  product: CliProduct,
   request: KeyRestoreRequest,
   action: string,
 ): Promise<Answer | undefined> {
+  const { session } = call;
   const { from, place, moment, dryRun } = request;
   const cluster = new LiveCluster(session);
   try {
@@ -74,9 +72,23 @@ export async function restoreKeys(
       if (!request.acceptOlder) throw earlyEndError(backup, ACCEPT_OLDER_ADVICE);
     };
     const backups = isStored
-      ? await ShardBackups.find(place, moment, live, session.terminal.error, onEarlyEnd)
+      ? await ShardBackups.find(
+          place,
+          moment,
+          live,
+          session.terminal.error,
+          product.isBookkeepingKey,
+          onEarlyEnd,
+        )
       : null;
-    const restore = new KeyRestore(session, request, cluster, await liveFeedStreams(cluster));
+    const merger = await product.openMerger(call, cluster);
+    const restore = new KeyRestore(
+      session,
+      request,
+      cluster,
+      merger,
+      await liveFeedStreams(cluster),
+    );
     const run = (): Promise<Answer> => restore.run(backups, live);
     return await (dryRun ? run() : runAudited(session, action, run));
   } catch (error) {
@@ -101,6 +113,7 @@ class KeyRestore {
   readonly #session: CliSession;
   readonly #request: KeyRestoreRequest;
   readonly #cluster: LiveCluster;
+  readonly #merger: KeyMerger;
   readonly #liveFeedStreams: ReadonlySet<string>;
   readonly #report = new KeyRestoreReport();
   /** The slots that no backup has supplied yet. */
@@ -111,11 +124,13 @@ class KeyRestore {
     session: CliSession,
     request: KeyRestoreRequest,
     cluster: LiveCluster,
+    merger: KeyMerger,
     feedStreams: ReadonlySet<string>,
   ) {
     this.#session = session;
     this.#request = request;
     this.#cluster = cluster;
+    this.#merger = merger;
     this.#liveFeedStreams = feedStreams;
   }
 
@@ -131,7 +146,11 @@ class KeyRestore {
       return this.#copyShard(machine, moment !== null && !endsEarly);
     });
     const isEmpty = this.#missingSlots.size === SLOTS && !this.#wasSharded;
-    return this.#report.answer(dryRun, isEmpty ? '' : formatSlots(this.#missingSlots));
+    return this.#report.answer(
+      dryRun,
+      isEmpty ? '' : formatSlots(this.#missingSlots),
+      this.#merger,
+    );
   }
 
   /** `isChosenPoint` is true if the source has reached --at. */
@@ -146,55 +165,26 @@ class KeyRestore {
     for (const slot of owned) this.#missingSlots.delete(slot);
     for (const database of keyspace.databases) {
       if ((this.#request.db ?? database.index) !== database.index) continue;
-      const { selected, lists } = this.#selectKeys(machine, database, owned);
+      const { selected, mergeable } = this.#selectKeys(machine, database, owned);
       await this.#copyKeys(database, selected);
-      if (lists.length > 0) await this.#mergeLists(database, lists, machine.time, isChosenPoint);
+      if (mergeable.length === 0) continue;
+      if (await this.#merger.merge(database, mergeable, machine.time, isChosenPoint)) continue;
+      for (const key of mergeable) this.#report.add('skipped', database.index, key);
     }
-  }
-
-  async #mergeLists(
-    database: Database,
-    keys: readonly string[],
-    time: number,
-    isChosenPoint: boolean,
-  ): Promise<void> {
-    const { namespace, dryRun } = this.#request;
-    const store = await this.#session.store();
-    const flushed = (await this.#cluster.askShards('INFO', 'persistence')).flatMap(
-      (reply) => infoOf(reply).get('helios_flushed_lists')?.split(',') ?? [],
-    );
-    const isComplete = (list: FingerprintedList): boolean =>
-      isChosenPoint ||
-      flushed.includes(listFingerprint(database, Buffer.from(namespace).latin1Slice(), list));
-    const merged =
-      database.index === this.#session.db
-        ? await new MailListRestore(store, namespace, database, dryRun).run(keys, isComplete)
-        : null;
-    if (merged !== null) {
-      if (merged.incomplete.length > 0 && !dryRun)
-        await new OutdatedLists(store, namespace, database, time).note();
-      return this.#report.addLists(merged);
-    }
-    for (const key of keys) this.#report.add('skipped', database.index, key);
-    this.#session.terminal.error(
-      `Warning: restoring the mail lists needs an administrator, and database ${database.index} in the URL`,
-    );
   }
 
   #selectKeys(
     machine: Machine,
     database: Database,
     slots: ReadonlySet<number>,
-  ): { selected: string[]; lists: string[] } {
+  ): { selected: string[]; mergeable: string[] } {
     const { match, namespace } = this.#request;
     const { index: db, table } = database;
     const pattern = Buffer.from(match).latin1Slice();
     const prefixes = [namespace, jobKeyPrefix({}), STAGING_PREFIX].filter((text) => text !== '');
     const protectedKeys = new ProtectedKeys(table, null);
     const selected: string[] = [];
-    const lists: string[] = [];
-    const { sealed, login, domain, settings, suppressions, expiries, states } = listKeys(namespace);
-    const listNames = new Set([sealed, login, domain, settings, suppressions, expiries, states]);
+    const mergeable: string[] = [];
     for (const key of database.unorderedKeys(machine.time)) {
       if (!(pattern === '*' || globMatches(pattern, key)) || !slots.has(keySlot(key))) continue;
       const name = Buffer.from(key, 'latin1').toString();
@@ -204,11 +194,11 @@ class KeyRestore {
         protectedKeys.has(key) ||
         machine.feeds.isStream(db, key) ||
         this.#liveFeedStreams.has(`${db} ${name}`);
-      if (listNames.has(name) && !this.#request.skipMailLists) lists.push(name);
+      if (this.#merger.accepts(name)) mergeable.push(name);
       else if (isManaged) this.#report.add('skipped', db, key);
       else selected.push(key);
     }
-    return { selected, lists };
+    return { selected, mergeable };
   }
 
   async #copyKeys(database: Database, keys: readonly string[]): Promise<void> {

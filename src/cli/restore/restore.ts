@@ -8,7 +8,7 @@ import type { BackupTarget } from '../../store/backup/target.js';
 import type { ReplayEnd } from '../../store/offline/directory-data.js';
 import { restoreBackup } from '../../store/offline/restore.js';
 import type { EntryMark } from '../../store/settings/entry-mark.js';
-import { chooseCluster } from './choose-cluster.js';
+import { chooseCluster, type KeyFilter } from './choose-cluster.js';
 import { loaderOptions } from './loader-options.js';
 import { checkLogEnd, type Warn, withAdvice } from './messages.js';
 
@@ -32,9 +32,15 @@ export interface RestoreRequest {
 }
 
 /** Returns the lines of a report for the operator. Rejects with an OperationalError. */
-export async function restore(request: RestoreRequest, warn: Warn): Promise<readonly string[]> {
+export async function restore(
+  request: RestoreRequest,
+  warn: Warn,
+  isBookkeepingKey: KeyFilter,
+): Promise<readonly string[]> {
   const { dataDir, nodeId, place, moment } = request;
-  const cluster = (await hasBackups(place)) ? await chooseCluster(place, moment, warn) : undefined;
+  const cluster = (await hasBackups(place))
+    ? await chooseCluster(place, moment, warn, isBookkeepingKey)
+    : undefined;
   const { contents, lines, isGroup, recipients } = await restoreData({ ...request, cluster }, warn);
   if (recipients.length > 0) {
     warn(

@@ -18,7 +18,7 @@ import { survivingHistory } from '../../store/backup/timelines.js';
 import { type RestoreSource, withRestoredData } from '../../store/offline/restore.js';
 import { CliError } from '../frame/errors.js';
 import type { CliSession } from '../frame/session.js';
-import { chooseCluster } from './choose-cluster.js';
+import { chooseCluster, type KeyFilter } from './choose-cluster.js';
 import { loaderOptions } from './loader-options.js';
 import { NEWER_LOG_ADVICE, type Warn } from './messages.js';
 
@@ -41,6 +41,7 @@ export class ShardBackups {
     moment: RestorePoint | null,
     live: readonly InfoFields[],
     warn: Warn,
+    isBookkeepingKey: KeyFilter,
     onEarlyEnd: (backup: StoredBackup) => void = refuseEarlyEnd,
   ): Promise<ShardBackups> {
     const all = backupsByCluster((await listBackups(place)).backups).flatMap(
@@ -51,7 +52,12 @@ export class ShardBackups {
     );
     // Another cluster's backups are used only if the location has nothing else.
     const foreign = async (): Promise<StoredBackup> =>
-      findBackupCovering(place, moment, undefined, await chooseCluster(place, moment, warn));
+      findBackupCovering(
+        place,
+        moment,
+        undefined,
+        await chooseCluster(place, moment, warn, isBookkeepingKey),
+      );
     const chosen = own.length > 0 ? own : [await foreign()];
     if (moment !== null && 'index' in moment && live.length > 1 && chosen[0]!.folder !== '') {
       throw new CliError(

@@ -3,10 +3,11 @@
 import { resolve } from 'node:path';
 import { OperationalError, reasonOf } from '../../base/errors.js';
 import { readBackupKeys } from '../../cli/backup/backup-keys.js';
-import { withBackupSource, withNodeBackups } from '../../cli/backup/backup-source.js';
+import { withBackupSource } from '../../cli/backup/backup-source.js';
 import { CliError } from '../../cli/frame/errors.js';
 import { chooseCluster } from '../../cli/restore/choose-cluster.js';
 import { restoreData } from '../../cli/restore/restore.js';
+import { isBookkeepingKey } from '../../mail/cli/restore/bookkeeping-keys.js';
 import { isoTime } from '../../platform/time/iso-time.js';
 import {
   backupsByCluster,
@@ -21,6 +22,7 @@ import { planRestore } from '../../store/backup/restorable.js';
 import type { BackupKey, BackupTarget } from '../../store/backup/target.js';
 import { atlasSettings } from '../../store/settings/atlas-settings.js';
 import { isEncrypting } from '../backup/backups.js';
+import { DEPLOYMENT_BACKUPS, withNodeBackups } from '../backup/deployment-backups.js';
 import type { ClusterRestoreOptions } from '../cli/deploy-restore.js';
 import type { DeployedShard } from '../cluster/deployed-shard.js';
 import { mailNamespacesOf, type NodeFolder } from '../files/node-folder.js';
@@ -87,9 +89,16 @@ export class BackupLoader {
     return this.#open(shard, async (location, from) => {
       const place = withKeys(location, await this.#readKeys());
       const isOwn = (backup: StoredBackup): boolean => this.#isOf(shard, backup);
+      const namespaces = mailNamespacesOf(run.folders);
       const isStored = await hasBackups(place);
       const cluster = isStored
-        ? await chooseCluster(place, moment, run.say, isOwn, mailNamespacesOf(run.folders))
+        ? await chooseCluster(
+            place,
+            moment,
+            run.say,
+            (key) => isBookkeepingKey(key, namespaces),
+            isOwn,
+          )
         : undefined;
       if (needsNoRestore(options, running.cluster, cluster)) {
         if (!running.hasData && !acceptsOlder) await refuseDamagedBackups(place);
@@ -209,7 +218,7 @@ export class BackupLoader {
       const opened =
         source === undefined
           ? withNodeBackups(session, path, holders, useAs(path), onUnreachable)
-          : withBackupSource(session, source, useAs(source), onUnreachable);
+          : withBackupSource(session, DEPLOYMENT_BACKUPS, source, useAs(source), onUnreachable);
       // Settled here, because the probe would put a message of several lines into one.
       return Promise.allSettled([opened]);
     });

@@ -1,7 +1,7 @@
 // Runs the code of helios-cli in this process, and returns what it prints.
 
-import { runCli, terminalOn } from '../../../src/cli/frame/program.js';
 import type { OutputStream } from '../../../src/cli/frame/terminal.js';
+import { runCli, terminalOn } from '../../../src/programs/cli.js';
 import type { Daemon } from '../../harness/daemon.js';
 import { raftInfo } from '../../harness/resp-client.js';
 import { eventually } from '../../harness/waiting.js';

@@ -52,7 +52,7 @@ export const MAY_IMPORT: Readonly<Record<string, string>> = {
   'client/connection': 'base platform observe client/calls client/jobs/store client/jobs/lua',
   mail: MAIL,
   'mail/diagnostics': `mail diagnostics ${MAIL}`,
-  'mail/cli': `mail cli diagnostics store/backup store/settings ${MAIL}`,
+  'mail/cli': `mail mail/diagnostics cli diagnostics store/backup store/settings ${MAIL}`,
   'mail/routes': `mail gateway ${MAIL}`,
   'mail/node': `mail ${MAIL}`,
   'mail/proxy': `mail mail/node ${MAIL}`,
@@ -64,8 +64,9 @@ export const MAY_IMPORT: Readonly<Record<string, string>> = {
   dashboard: BROWSER,
   'mail/dashboard': `dashboard mail/base/ ${BROWSER}`,
   'programs/dashboard': 'dashboard mail/dashboard',
-  deploy: `cli mail/cli client/calls store/backup store/settings diagnostics mail ${MAIL}`,
-  cli: `deploy mail/cli mail/diagnostics client/calls store/backup store/settings diagnostics mail ${MAIL}`,
+  deploy: `cli client/calls store/backup store/settings diagnostics mail mail/cli mail/diagnostics
+    ${MAIL}`,
+  cli: `client/ store/backup store/settings diagnostics ${SHARED}`,
   testing: `client/platform client/jobs store/machine store/server/commands/registry store/lua store/resp base
     platform`,
   'testing/cluster': `programs/cluster client/jobs/subscribers client/limits/counter-versions
@@ -83,17 +84,19 @@ const EXCEPTIONS: Readonly<Record<string, string>> = {
   // These entry points wrap the bundled programs, and import only their types.
   'testing/cluster/store-node': 'programs/atlasd/program',
   'testing/cluster/mail-node': 'mail/node/main mail/api/sending-api service/response',
+  'programs/cli': 'cli deploy mail/cli',
   // Users' copies of the Dockerfile and the compose file name these two paths.
   'cli/health': 'programs/cluster/probe',
   'cli/mailbox-daemon': 'programs/cluster/mailbox',
+  // A product merges keys from a loaded backup.
+  'cli/product': 'store/keyspace/database',
   'cli/backup/backup-keys': 'store/platform',
   // Restores a backup without a node.
   'cli/restore/': `store/platform store/offline
     store/server/commands/registry store/storage/storage-errors store/storage/rdb/dump
-    store/keyspace store/machine/machine store/machine/replay/protected-keys
-    store/commands/keys/flushed-lists`,
+    store/keyspace store/machine/machine store/machine/replay/protected-keys`,
   // Reads mail data from a loaded backup.
-  'mail/cli/restore/': `store/keyspace store/machine/machine store/commands/keys/flushed-lists`,
+  'mail/cli/restore/': 'store/keyspace store/commands/keys/flushed-lists',
   // Marks a data directory as unfinished while it copies a restore to a host.
   'deploy/restore/host-data': 'store/storage/restore-mark',
   // Reads which cluster a data directory belongs to, and its last write.

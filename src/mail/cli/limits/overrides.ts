@@ -7,7 +7,7 @@ import { table } from '../../../cli/frame/table.js';
 import { removeOverride, setOverride } from '../../admin/overrides.js';
 import { OverrideStore } from '../../limits/override-store.js';
 import type { Override } from '../../list-types.js';
-import { mailKeyPrefix, NAMESPACE } from '../nodes/nodes.js';
+import { mailKeyPrefix, NAMESPACE } from '../namespace.js';
 
 export const MAIL_OVERRIDE_SUBCOMMANDS: readonly Subcommand[] = [
   {

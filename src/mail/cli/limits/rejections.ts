@@ -7,7 +7,7 @@ import { lookAtCluster } from '../../../client/coordination/cluster.js';
 import { policyPrefix, sumRefusals } from '../../../client/coordination/refusals.js';
 import type { ClusterNode } from '../../../client/coordination/view.js';
 import { RECENT_MINUTES } from '../../../client/jobs/lua.js';
-import { mailKeyPrefix, NAMESPACE } from '../nodes/nodes.js';
+import { mailKeyPrefix, NAMESPACE } from '../namespace.js';
 
 export const MAIL_LIMITS_SUBCOMMAND: Subcommand = {
   name: 'smtp limits',

@@ -12,7 +12,7 @@ import {
   type UsageQuery,
   UsageQueryError,
 } from '../../limits/usage.js';
-import { mailKeyPrefix, NAMESPACE } from '../nodes/nodes.js';
+import { mailKeyPrefix, NAMESPACE } from '../namespace.js';
 
 const OPTIONS: readonly SubcommandOption[] = [
   { flags: '--by <name>', help: 'only the limits that count by this, such as user' },

@@ -31,7 +31,7 @@ import { secretIdsOf } from '../../lists/followers.js';
 import { sendingNodes } from '../../lists/sending-nodes.js';
 import { ListSummaries } from '../../lists/summaries.js';
 import { mailSettings } from '../../settings/settings.js';
-import { NAMESPACE } from '../nodes/nodes.js';
+import { NAMESPACE } from '../namespace.js';
 import { NO_SECRET, type OpenedLists, openLists, openSealed, timeText } from './list-access.js';
 
 const CONCURRENT_CHECKS = 8;

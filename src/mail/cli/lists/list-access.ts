@@ -12,7 +12,7 @@ import type { ListAccess, SealedAccess } from '../../admin/list-access.js';
 import { FlushMarkers } from '../../lists/flush-markers.js';
 import { SealedStore } from '../../lists/sealed-store.js';
 import { listSecrets, Sealer } from '../../lists/sealing.js';
-import { mailKeyPrefix } from '../nodes/nodes.js';
+import { mailKeyPrefix } from '../namespace.js';
 
 export interface OpenedLists extends ListAccess {
   /** Null without the secret. */

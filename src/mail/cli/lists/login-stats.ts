@@ -8,7 +8,7 @@ import { InvalidValue } from '../../../config/problem.js';
 import { parseLoginScope } from '../../address/login-scope.js';
 import { COUNTED_DAYS, LOGIN_OUTCOMES, readLoginStats } from '../../queue/login-counts.js';
 import type { LoginCounts, LoginStats } from '../../queue/mail-entry.js';
-import { mailKeyPrefix, NAMESPACE } from '../nodes/nodes.js';
+import { mailKeyPrefix, NAMESPACE } from '../namespace.js';
 
 const COUNT_HEADINGS = LOGIN_OUTCOMES.map((outcome) => ` ${outcome.toUpperCase()}`);
 const PERIOD = `the last ${COUNTED_DAYS} days`;

@@ -27,7 +27,7 @@ import { PURGE_REMAINS } from '../../admin/purge.js';
 import type { LoginSummary } from '../../list-types.js';
 import { summarizeLogin } from '../../lists/login-record.js';
 import { ListSummaries } from '../../lists/summaries.js';
-import { NAMESPACE } from '../nodes/nodes.js';
+import { NAMESPACE } from '../namespace.js';
 import { openLists, openSealed, timeText } from './list-access.js';
 
 interface LoginCall {

@@ -3,7 +3,7 @@
 
 import { actionText } from '../../../base/reports/audit-text.js';
 import { IDENTITY_OPTION } from '../../../cli/backup/backup-keys.js';
-import { withReadableBackups } from '../../../cli/backup/backup-source.js';
+import { type DeploymentBackups, withReadableBackups } from '../../../cli/backup/backup-source.js';
 import { CliError } from '../../../cli/frame/errors.js';
 import type { Answer, CliCall, Subcommand } from '../../../cli/frame/subcommand.js';
 import { RESTORE_POINT_OPTION } from '../../../cli/restore/restore-subcommand.js';
@@ -12,43 +12,46 @@ import type { RestorePoint } from '../../../store/backup/moment.js';
 import { listKeys } from '../../list-keys.js';
 import { describeLoss, FLUSH_ADVICE } from '../../lists/flush-markers.js';
 import { recoverFromNodes } from '../../lists/recovery.js';
-import { mailKeyPrefix, NAMESPACE } from '../nodes/nodes.js';
+import { mailKeyPrefix, NAMESPACE } from '../namespace.js';
 import { openMarkers } from './list-access.js';
 
-export const RECOVER_SUBCOMMAND: Subcommand = {
-  name: 'smtp recover',
-  help: 'write back lost logins and domains from running nodes, or undo a flush',
-  options: [
-    {
-      flags: '--from <path>',
-      help: "restore the lists, overrides and queued mail (on hold) from a backup or a member's data directory",
+export function recoverSubcommand(deployments: DeploymentBackups): Subcommand {
+  return {
+    name: 'smtp recover',
+    help: 'write back lost logins and domains from running nodes, or undo a flush',
+    options: [
+      {
+        flags: '--from <path>',
+        help: "restore the lists, overrides and queued mail (on hold) from a backup or a member's data directory",
+      },
+      IDENTITY_OPTION,
+      {
+        ...RESTORE_POINT_OPTION,
+        help: 'with --from: a time or log index (default: before the last flush)',
+      },
+      { flags: '--accept-loss', help: 'recover nothing, and stop reporting the erased data' },
+      NAMESPACE,
+    ],
+    audit(_, { at, identity, ...given }) {
+      if (given.acceptLoss) return actionText('accept the loss of mail lists', given);
+      return actionText(
+        given.from ? 'recover flushed mail' : 'recover mail logins and domains',
+        given,
+      );
     },
-    IDENTITY_OPTION,
-    {
-      ...RESTORE_POINT_OPTION,
-      help: 'with --from: a time or log index (default: before the last flush)',
+    run(call) {
+      const { given } = call;
+      if (given.from !== undefined && given.acceptLoss)
+        throw new CliError('expected either --from or --accept-loss');
+      if (given.from !== undefined) return recoverFromBackup(call, deployments);
+      if (given.at !== undefined) throw new CliError('--at needs --from');
+      return (given.acceptLoss ? acceptLoss : recover)(call);
     },
-    { flags: '--accept-loss', help: 'recover nothing, and stop reporting the erased data' },
-    NAMESPACE,
-  ],
-  audit(_, { at, identity, ...given }) {
-    if (given.acceptLoss) return actionText('accept the loss of mail lists', given);
-    return actionText(
-      given.from ? 'recover flushed mail' : 'recover mail logins and domains',
-      given,
-    );
-  },
-  run(call) {
-    const { given } = call;
-    if (given.from !== undefined && given.acceptLoss)
-      throw new CliError('expected either --from or --accept-loss');
-    if (given.from !== undefined) return recoverFromBackup(call);
-    if (given.at !== undefined) throw new CliError('--at needs --from');
-    return (given.acceptLoss ? acceptLoss : recover)(call);
-  },
-};
+  };
+}
 
-async function recoverFromBackup({ session, given }: CliCall): Promise<Answer> {
+async function recoverFromBackup(call: CliCall, deployments: DeploymentBackups): Promise<Answer> {
+  const { session, given } = call;
   // Loaded lazily, because other subcommands do not need the store's modules.
   const { recoverFlushedMail } = await import('../restore/flushed-mail.js');
   const request = {
@@ -56,7 +59,7 @@ async function recoverFromBackup({ session, given }: CliCall): Promise<Answer> {
     moment: (given.at ?? null) as RestorePoint | null,
     namespace: mailKeyPrefix(given),
   };
-  return withReadableBackups(session, given, (place) =>
+  return withReadableBackups(call, deployments, (place) =>
     recoverFlushedMail(session, { ...request, place }),
   );
 }

@@ -14,7 +14,7 @@ import { policyPrefix } from '../../../client/coordination/refusals.js';
 import { prepareChange } from '../../admin/list-access.js';
 import { secretIdsOf } from '../../lists/followers.js';
 import { LIST_KINDS } from '../../lists/sealed-store.js';
-import { NAMESPACE } from '../nodes/nodes.js';
+import { NAMESPACE } from '../namespace.js';
 import { openSealed } from './list-access.js';
 
 const CONCURRENT_WRITES = 16;

@@ -31,7 +31,7 @@ import {
 } from '../../lists/settings-record.js';
 import { removedRules } from '../../settings/removed-rules.js';
 import { parseSharedSettings } from '../../settings/shared-settings.js';
-import { NAMESPACE } from '../nodes/nodes.js';
+import { NAMESPACE } from '../namespace.js';
 import { openSealed, timeText } from './list-access.js';
 
 const FOLLOW_TIMEOUT_MS = 5_000;

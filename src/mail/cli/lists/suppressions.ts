@@ -29,7 +29,7 @@ import {
   type SuppressionFilter,
   SuppressionStore,
 } from '../../lists/suppression-store.js';
-import { mailKeyPrefix, NAMESPACE } from '../nodes/nodes.js';
+import { mailKeyPrefix, NAMESPACE } from '../namespace.js';
 import { openAccess, timeText } from './list-access.js';
 import {
   CSV_HEADER,

@@ -5,7 +5,7 @@ import { formatDuration } from '../../../base/text/quantities.js';
 import type { Flags, Subcommand } from '../../../cli/frame/subcommand.js';
 import { parseDurationMs } from '../../../cli/frame/values.js';
 import { issueToken } from '../../admin/token.js';
-import { NAMESPACE } from '../nodes/nodes.js';
+import { NAMESPACE } from '../namespace.js';
 import { openSealed, timeText } from './list-access.js';
 
 const DEFAULT_LIFETIME_MS = 90 * 86_400_000;

@@ -3,13 +3,7 @@
 import { actionText } from '../../../base/reports/audit-text.js';
 import { formatDuration, pluralize } from '../../../base/text/quantities.js';
 import { CliError } from '../../../cli/frame/errors.js';
-import type {
-  Answer,
-  CliCall,
-  Flags,
-  Subcommand,
-  SubcommandOption,
-} from '../../../cli/frame/subcommand.js';
+import type { Answer, CliCall, Subcommand } from '../../../cli/frame/subcommand.js';
 import { table } from '../../../cli/frame/table.js';
 import {
   forgetNode,
@@ -20,11 +14,8 @@ import {
 import type { ClusterNode, ClusterView } from '../../../client/coordination/view.js';
 import { systemClock } from '../../../platform/time/clock.js';
 import { pause } from '../../../platform/time/deadline.js';
+import { mailKeyPrefix, NAMESPACE } from '../namespace.js';
 
-export const NAMESPACE: SubcommandOption = {
-  flags: '--namespace <text>',
-  help: 'store.namespace of the mail nodes (default: helios:mail:)',
-};
 /** Longer than the longest drain timeout. */
 const STATE_CHANGE_TIMEOUT_MS = 660_000;
 const POLL_MS = 250;
@@ -85,10 +76,6 @@ function stateSubcommand(word: string, state: WantedState, help: string): Subcom
 }
 
 const STATE_LABELS = { active: 'in service', maintenance: 'out of service' } as const;
-
-export function mailKeyPrefix({ namespace }: Flags): string {
-  return String(namespace ?? 'helios:mail:');
-}
 
 function findNode({ nodes }: ClusterView, wanted: string): ClusterNode | undefined {
   return nodes.find(({ id }) => id === wanted);

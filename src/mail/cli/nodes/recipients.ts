@@ -9,7 +9,7 @@ import type { Answer, CliCall, Subcommand } from '../../../cli/frame/subcommand.
 import { atEachShard } from '../../../cli/shards/each-shard.js';
 import { domainOf, parseDomainEntry } from '../../address/domains.js';
 import { mailKeys } from '../../keys.js';
-import { mailKeyPrefix, NAMESPACE } from './nodes.js';
+import { mailKeyPrefix, NAMESPACE } from '../namespace.js';
 
 export const FORGET_RECIPIENTS_SUBCOMMAND: Subcommand = {
   name: 'smtp forget-recipients',

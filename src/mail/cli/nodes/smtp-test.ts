@@ -24,7 +24,7 @@ import {
   probeAddress,
   UNKNOWN_TEST,
 } from '../../receive/test-probe.js';
-import { mailKeyPrefix, NAMESPACE } from './nodes.js';
+import { mailKeyPrefix, NAMESPACE } from '../namespace.js';
 import { type SmtpTestTarget, sendProbe } from './smtp-probe.js';
 import { type NodeVisit, visitProblems } from './smtp-test-problems.js';
 

@@ -8,7 +8,7 @@ import { systemClock } from '../../../platform/time/clock.js';
 import { pause } from '../../../platform/time/deadline.js';
 import { SlotStore } from '../../deliver/scheduling/slot-store.js';
 import { budgetField } from '../../queue/warm-up-budgets.js';
-import { mailKeyPrefix, NAMESPACE } from '../nodes/nodes.js';
+import { mailKeyPrefix, NAMESPACE } from '../namespace.js';
 
 const TIMEOUT_MS = 10_000;
 const RELEASE_ROUNDS_MAX = 20;

@@ -22,7 +22,7 @@ import { parseAddressFilter } from '../../history/message-filter.js';
 import { EXPECTED_TIME, type HistoryQuery, OUTCOMES, parseQueryTime } from '../../history/query.js';
 import { describeReach, type MailHistory } from '../../history/reader.js';
 import { QueueControl } from '../../queue/queue-control.js';
-import { mailKeyPrefix, NAMESPACE } from '../nodes/nodes.js';
+import { mailKeyPrefix, NAMESPACE } from '../namespace.js';
 import { messageFilterOptions } from './filter.js';
 
 interface HistoryFlags extends Omit<HistoryQuery, 'outcomes'> {

@@ -31,7 +31,7 @@ import {
   QueueControl,
 } from '../../queue/queue-control.js';
 import { describeRefusal, type ResendRefusal } from '../../queue/resend.js';
-import { mailKeyPrefix, NAMESPACE } from '../nodes/nodes.js';
+import { mailKeyPrefix, NAMESPACE } from '../namespace.js';
 import { BUDGET_SUBCOMMAND } from './budget.js';
 import { overviewLines, restrictionLines } from './destinations.js';
 import { LOGIN_FILTER, messageFilterOptions } from './filter.js';

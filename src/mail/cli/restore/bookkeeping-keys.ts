@@ -15,7 +15,7 @@ const BOOKKEEPING_NAMES = [
 ];
 
 /** `namespaces` are those of the known mail nodes. The default namespace always counts. */
-export function isBookkeepingKey(key: string, namespaces: readonly string[]): boolean {
+export function isBookkeepingKey(key: string, namespaces: readonly string[] = []): boolean {
   return [...namespaces, mailSettings.namespace.fallback].some(
     (namespace) =>
       key.startsWith(namespace) &&

@@ -29,6 +29,7 @@ import {
   type SavedMarkers,
 } from '../../lists/flush-markers.js';
 import { BODY_QUEUE, MESSAGE_QUEUE, QueueLayout } from '../../queue-layout.js';
+import { isBookkeepingKey } from './bookkeeping-keys.js';
 import { MailListRestore } from './mail-lists.js';
 import { MailQueueRestore } from './mail-queue.js';
 import { OutdatedLists } from './outdated-lists.js';
@@ -241,7 +242,14 @@ class MailRecovery {
     // The backups of one shard can have the flush before those of another. An --at is binding.
     const onEarlyEnd = this.#request.moment === null ? notePartial : undefined;
     const backups = isStored
-      ? await ShardBackups.find(place, moment, this.#live, terminal.error, onEarlyEnd)
+      ? await ShardBackups.find(
+          place,
+          moment,
+          this.#live,
+          terminal.error,
+          isBookkeepingKey,
+          onEarlyEnd,
+        )
       : null;
     const source = { from, place, moment, skipEntry: [] };
     const runOn: Parameters<typeof loadEachShard>[3] = async (machine, loaded) => {

@@ -4,7 +4,7 @@ import { rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
 import { readProfile } from '../../../../src/cli/frame/profile.js';
-import { terminalOn } from '../../../../src/cli/frame/program.js';
+import { terminalOn } from '../../../../src/cli/frame/terminal.js';
 import { ClusterProbe, type LiveNode } from '../../../../src/deploy/cluster/cluster-probe.js';
 import type { NodeFolder } from '../../../../src/deploy/files/node-folder.js';
 import { NodeSettings } from '../../../../src/deploy/files/node-settings.js';
