@@ -1,4 +1,4 @@
-// Runs all checks, for `helios-cli doctor` and the dashboard. Each collects the input its own way.
+// Runs all checks, for `helios-cli doctor` and the dashboard. survey.ts collects their input.
 //
 // The CLI logs in to each member. A node has no password, so gateway/diagnosis/ polls its own shard
 // over the Raft links, and other shards with the shard secret. The checks read only the INFO fields

@@ -13,6 +13,7 @@ import { diagnose, type ProductChecks } from '../../diagnostics/diagnose.js';
 import { failureTolerance, isReplicating } from '../../diagnostics/failures.js';
 import type { Finding } from '../../diagnostics/findings.js';
 import { stateOf } from '../../diagnostics/member-views.js';
+import { REPLY_TIMEOUT_MS } from '../../diagnostics/survey.js';
 import { within } from '../../platform/time/deadline.js';
 import type { User } from '../../store/machine/acl/users.js';
 import type { RespServer } from '../../store/server/connection/resp-server.js';
@@ -20,7 +21,7 @@ import { mayRun } from '../access/roles.js';
 import { CachedValue } from '../cached-value.js';
 import { InternalClient } from '../internal-client.js';
 import type { ClusterDiagnosis, DiagnosedShard, MemberResources } from './diagnosis-types.js';
-import { type AskMember, REPLY_TIMEOUT_MS, replyTexts } from './member-link.js';
+import { type AskMember, replyTexts } from './member-link.js';
 import { checkSlots, type PolledCluster, type PolledShard, pollCluster } from './survey.js';
 
 /** The largest fraction of time to spend polling the members. */

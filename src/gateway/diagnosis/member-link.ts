@@ -1,12 +1,10 @@
 // Sends read-only commands to one member of any shard, authenticated with the shard secret.
 
+import { REPLY_TIMEOUT_MS } from '../../diagnostics/survey.js';
 import { within } from '../../platform/time/deadline.js';
 import type { MemberLocation } from '../../store/machine/sharding/slot-map.js';
 import { RespPipeline } from '../../store/resp/pipeline.js';
 import type { Shards } from '../../store/server/sharding/shards.js';
-
-/** A member that takes longer is reported as unreachable, as in `helios-cli doctor`. */
-export const REPLY_TIMEOUT_MS = 2000;
 
 /** Resolves with the elements of an array reply, or with a single string. */
 export type AskMember = (command: string, ...args: readonly string[]) => Promise<string[]>;

@@ -4,11 +4,11 @@
 import { reasonOf } from '../../base/errors.js';
 import { infoOf, type MemberView, peerFields } from '../../diagnostics/cluster-view.js';
 import { listedMember, withInfo } from '../../diagnostics/member-views.js';
+import { REPLY_TIMEOUT_MS } from '../../diagnostics/survey.js';
 import { INFO_REPORT } from '../../store/server/info/sections.js';
 import type { Server } from '../../store/server/server.js';
 import { RefusedError } from '../../store/server/sharding/link.js';
 import { Shards } from '../../store/server/sharding/shards.js';
-import { REPLY_TIMEOUT_MS } from './member-link.js';
 
 /** `peers` is the reply to RAFT.LISTPEERS. */
 export async function pollOwnMembers(

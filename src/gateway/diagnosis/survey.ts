@@ -1,19 +1,13 @@
 // Collects the input of doctor's checks from all shards.
 
-import { reasonOf } from '../../base/errors.js';
 import { parseSlots, SLOTS } from '../../base/protocol/key-slot.js';
 import { formatEndpoint } from '../../config/endpoint.js';
-import {
-  infoOf,
-  type MemberView,
-  numberIn,
-  peerFields,
-  type StoreView,
-} from '../../diagnostics/cluster-view.js';
+import { type MemberView, peerFields, type StoreView } from '../../diagnostics/cluster-view.js';
 import type { Finding } from '../../diagnostics/findings.js';
-import { listedMember, storeViewOf, withInfo } from '../../diagnostics/member-views.js';
+import { storeViewOf } from '../../diagnostics/member-views.js';
 import { shardStatusFindings } from '../../diagnostics/shard-findings.js';
 import { type ShardReport, slotFindings } from '../../diagnostics/slot-findings.js';
+import { type MemberAccess, survey } from '../../diagnostics/survey.js';
 import type { ShardLocation } from '../../store/machine/sharding/slot-map.js';
 import type { Server } from '../../store/server/server.js';
 import { Shards } from '../../store/server/sharding/shards.js';
@@ -49,17 +43,17 @@ export async function pollCluster(server: Server, askSelf: AskMember): Promise<P
       askedAt,
     };
   }
-  const own = shards.place;
-  const all = [own, ...map.shards.values()];
+  const localShard = shards.place;
+  const all = [localShard, ...map.shards.values()];
   const pollShard = async (shard: ShardLocation): Promise<PolledShard> => {
-    const members = await (shard === own ? pollOwn() : pollOtherMembers(shards, shard));
+    const members = await (shard === localShard ? pollOwn() : pollOtherMembers(shards, shard));
     const view = storeViewOf(members, clock.now());
     const leader = shard.members.find(({ id }) => id === view.leader);
     const status =
       leader &&
       withMember(shards, shard.id, leader, checkStatus)
         // Without the shard secret no link opens, and this node reports that itself.
-        .catch(() => (shard === own ? checkStatus(askSelf) : []));
+        .catch(() => (shard === localShard ? checkStatus(askSelf) : []));
     return {
       id: shard.id,
       slots: map.slotsOf(shard.id).length,
@@ -76,8 +70,8 @@ export async function checkSlots(server: Server): Promise<Finding[]> {
   const { map, isRemoved } = server.group.machine.slots;
   if (shards === null || map === null || isRemoved) return [];
   const all = [shards.place, ...map.shards.values()];
-  const survey = () => Promise.all(all.map((shard) => pollSlots(shards, shard)));
-  return slotFindings(survey, server.clock);
+  const pollAll = () => Promise.all(all.map((shard) => pollSlots(shards, shard)));
+  return slotFindings(pollAll, server.clock);
 }
 
 async function checkStatus(ask: AskMember): Promise<Finding[]> {
@@ -85,30 +79,13 @@ async function checkStatus(ask: AskMember): Promise<Finding[]> {
   return shardStatusFindings(text.split('\n').map(peerFields));
 }
 
-async function pollOtherMembers(shards: Shards, shard: ShardLocation): Promise<MemberView[]> {
-  const { clock } = shards.server;
-  const problems = new Map<string, string>();
-  const polls = shard.members.map((member) =>
-    withMember(shards, shard.id, member, async (ask) => {
-      const sentAt = clock.now();
-      const info = infoOf(await ask('INFO'));
-      const receivedAt = clock.now();
-      const peers = (await ask('RAFT.LISTPEERS')).map(peerFields);
-      return [{ id: member.id, info, sentAt, receivedAt, peers }];
-    }).catch((error: unknown) => {
-      problems.set(member.id, reasonOf(error));
-      return [];
-    }),
-  );
-  const replies = (await Promise.all(polls)).flat();
-  replies.sort((a, b) => numberIn(b.info, 'raft_term') - numberIn(a.info, 'raft_term'));
-  const best = replies.find(({ info }) => info.get('raft_state') === 'Leader') ?? replies[0];
-  const peers = best?.peers ?? shard.members.map(({ id }) => ({ id, role: 'voter', match: '0' }));
-  return peers.map(listedMember).map((member) => {
-    const reply = replies.find(({ id }) => id === member.id);
-    if (reply !== undefined) return withInfo(member, reply.info, reply.sentAt, reply.receivedAt);
-    return { ...member, problem: problems.get(member.id) ?? 'its client address is unknown' };
-  });
+function pollOtherMembers(shards: Shards, { id, members }: ShardLocation): Promise<MemberView[]> {
+  const visit: MemberAccess['visit'] = async (member, work) => {
+    const location = members.find((each) => each.id === member.id);
+    if (location === undefined) throw new Error('its client address is unknown');
+    return withMember(shards, id, location, work);
+  };
+  return survey({ clock: shards.server.clock, visit }, { ids: members.map((each) => each.id) });
 }
 
 /** Asks the first member that answers. The leader is listed first. */
@@ -116,9 +93,9 @@ async function pollSlots(shards: Shards, { id, members }: ShardLocation): Promis
   const [address = ''] = members.map(formatEndpoint);
   for (const member of members) {
     const report = await withMember(shards, id, member, async (ask) => {
-      const [own] = (await ask('GROUPS', 'LIST')).map(peerFields);
+      const [listed] = (await ask('GROUPS', 'LIST')).map(peerFields);
       const moves = (await ask('GROUPS', 'MOVES')).map(peerFields);
-      return { id, address, answers: true, slots: new Set(parseSlots(own?.slots ?? '')), moves };
+      return { id, address, answers: true, slots: new Set(parseSlots(listed?.slots ?? '')), moves };
     }).catch(() => null);
     if (report !== null) return report;
   }
