@@ -35,11 +35,11 @@ function parseTarget(text: string): ProbeTarget | InvalidValue {
 
 /** Uses the node's certificate for mTLS. The probe sends no secrets, so it skips verification. */
 function tlsOptions(): NonNullable<ProbeTarget['tls']> {
-  const own =
+  const identity =
     certFile && keyFile
       ? { cert: asciiText(readFileSync(certFile)), key: asciiText(readFileSync(keyFile)) }
       : {};
-  return { ...own, rejectUnauthorized: false };
+  return { ...identity, rejectUnauthorized: false };
 }
 
 const target = parseTarget(process.argv[2] ?? publishedProbe?.address ?? HELIOS_LISTEN);

@@ -102,18 +102,24 @@ export async function deploy(
   };
   if (mismatch !== null) context.warn(mismatch.text);
   for (const line of deployment.skippedNodes) context.warn(line);
-  const own = new PackedRelease();
+  const localRelease = new PackedRelease();
   const locks = new HostLocks(context);
   let operation: DeployOperation | undefined;
   const report = () => ({
-    version: own.version,
+    version: localRelease.version,
     nodes: {},
     settings: {},
     ...operation?.changes,
     warnings: [...warnings],
   });
   try {
-    operation = await prepareOperation(context, { terminal, directory, deployment, own, locks });
+    operation = await prepareOperation(context, {
+      terminal,
+      directory,
+      deployment,
+      localRelease,
+      locks,
+    });
     const lines = await operation.run();
     return { lines: options.isDryRun ? ['Dry run: nothing was changed.'] : lines, data: report() };
   } catch (error) {
@@ -136,19 +142,19 @@ function unknownNodeIn({ ids }: DeployOptions, folders: readonly NodeFolder[]): 
     : `${unknown} is not a node's folder; expected ${known.join(', ')}`;
 }
 
-interface OperationParts {
+interface OperationInputs {
   readonly terminal: Terminal;
   readonly directory: DeploymentDirectory;
   readonly deployment: Deployment;
   /** The package of this program. */
-  readonly own: PackedRelease;
+  readonly localRelease: PackedRelease;
   readonly locks: HostLocks;
 }
 
 /** Locks the hosts, and reads what they have. */
 async function prepareOperation(
   context: DeployContext,
-  { terminal, directory, deployment, own, locks }: OperationParts,
+  { terminal, directory, deployment, localRelease, locks }: OperationInputs,
 ): Promise<DeployOperation> {
   const { options } = context;
   const revisions = new Revisions(directory.path, context);
@@ -161,10 +167,15 @@ async function prepareOperation(
   const survey = await surveyHosts(context, locks, leaving.folders, deployment.records);
   if (options.goal === 'uninstall')
     return new Uninstallation(context, locks, leaving.hosts, survey);
-  const plan = planRelease({ options, nodes: survey, own: own.id, recorded: revisions.fallback });
+  const plan = planRelease({
+    options,
+    nodes: survey,
+    localRelease: localRelease.id,
+    recorded: revisions.fallback,
+  });
   checkUpgradeFloor(plan.release, survey);
   enforce(context, [plan]);
-  const run = runOf(context, plan, own, [...locks.hosts, ...leaving.hosts]);
+  const run = runOf(context, plan, localRelease, [...locks.hosts, ...leaving.hosts]);
   return new DeploySteps(run, { directory, deployment, leaving, survey }, locks, revisions);
 }
 

@@ -83,9 +83,10 @@ export interface BackupKeySources {
 export async function readBackupKeys(sources: BackupKeySources): Promise<BackupKey[]> {
   const { files, variable, directory, warn } = sources;
   const named = files.length > 0 ? files : [variable(IDENTITY_VARIABLE) ?? ''].filter(Boolean);
-  const own = directory === undefined ? [] : [join(directory, BACKUP_KEY_FILE)].filter(existsSync);
+  const inDirectory =
+    directory === undefined ? [] : [join(directory, BACKUP_KEY_FILE)].filter(existsSync);
   const keys: BackupKey[] = [];
-  for (const file of new Set([...named, ...own])) {
+  for (const file of new Set([...named, ...inDirectory])) {
     try {
       keys.push(...(await readKeyFile(file)));
     } catch (error) {

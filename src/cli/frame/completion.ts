@@ -36,12 +36,12 @@ function nextWords(
   const add = (after: string, word: string): void => {
     words.getOrInsertComputed(after, () => new Set()).add(word);
   };
-  for (const { name, options: own = [] } of subcommands) {
+  for (const { name, options: declared = [] } of subcommands) {
     const [parent = '', word, third] = name.split(' ');
     add("''", parent);
     if (word !== undefined) add(parent, word);
     if (third !== undefined) add(`'${parent} ${word}'`, third);
-    for (const { flags } of own) add(`'${name}'*`, /--[a-z-]+/.exec(flags)?.[0] ?? '');
+    for (const { flags } of declared) add(`'${name}'*`, /--[a-z-]+/.exec(flags)?.[0] ?? '');
   }
   add("''", 'completion');
   for (const shell of SHELLS) add('completion', shell);

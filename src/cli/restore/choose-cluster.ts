@@ -45,15 +45,16 @@ export async function chooseCluster(
   const catalogue = await listBackups(place);
   const { backups } = catalogue;
   if (moment === null && backups.length > 0) reportUnfinished(catalogue, warn);
-  const all = backupsByCluster(backups).filter((own) => own.some(matches));
-  const backupOf = (own: readonly StoredBackup[]) => bestBackupFor(survivingHistory(own), moment);
-  const covering = all.filter((own) => backupOf(own) !== undefined);
-  const current = covering.filter((own) => !covering.some((other) => succeeds(other, own)));
+  const all = backupsByCluster(backups).filter((chain) => chain.some(matches));
+  const backupOf = (chain: readonly StoredBackup[]) =>
+    bestBackupFor(survivingHistory(chain), moment);
+  const covering = all.filter((chain) => backupOf(chain) !== undefined);
+  const current = covering.filter((chain) => !covering.some((other) => succeeds(other, chain)));
   // If all begin too late, the restore reports where the earliest begins.
   const [earliest] = all.sort((a, b) => firstBackupTime(a) - firstBackupTime(b));
   if (current.length < 2) return (current[0] ?? earliest)?.[0]?.about.cluster;
   const choices: ClusterChoice[] = [];
-  for (const backup of current.map((own) => backupOf(own)!))
+  for (const backup of current.map((chain) => backupOf(chain)!))
     choices.push({ backup, keys: await countKeys(backup, moment, isBookkeepingKey) });
   const filled = choices.filter(({ keys }) => keys !== 0);
   if (filled.length !== 1) throw ambiguityError(place, filled.length > 0 ? filled : choices);

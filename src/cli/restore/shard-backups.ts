@@ -45,9 +45,9 @@ export class ShardBackups {
     onEarlyEnd: (backup: StoredBackup) => void = refuseEarlyEnd,
   ): Promise<ShardBackups> {
     const all = backupsByCluster((await listBackups(place)).backups).flatMap(
-      (own) => bestBackupFor(survivingHistory(own), moment) ?? [],
+      (chain) => bestBackupFor(survivingHistory(chain), moment) ?? [],
     );
-    const own = all.filter(({ about }) =>
+    const ofLiveShards = all.filter(({ about }) =>
       live.some((info) => info.get('raft_cluster_id') === about.cluster),
     );
     // Another cluster's backups are used only if the location has nothing else.
@@ -58,7 +58,7 @@ export class ShardBackups {
         undefined,
         await chooseCluster(place, moment, warn, isBookkeepingKey),
       );
-    const chosen = own.length > 0 ? own : [await foreign()];
+    const chosen = ofLiveShards.length > 0 ? ofLiveShards : [await foreign()];
     if (moment !== null && 'index' in moment && live.length > 1 && chosen[0]!.folder !== '') {
       throw new CliError(
         'each shard numbers its own log entries: give --at a time, or name one backup',

@@ -85,7 +85,7 @@ async function checkEach(
   warn: Warn,
   check: BackupCheck,
 ): Promise<readonly VerifyResult[]> {
-  const newestOfClusters = backupsByCluster(backups).map((own) => own.at(-1));
+  const newestOfClusters = backupsByCluster(backups).map((chain) => chain.at(-1));
   const results: VerifyResult[] = [];
   for (const backup of backups.toReversed()) {
     const problem = await problemOfBackup(backup);

@@ -174,11 +174,11 @@ export class ShardClients {
   /** Asks a shard for its own slots, because other shards learn of migrations with a delay. */
   async slotsOf(shard: ShardView): Promise<readonly number[]> {
     const known = recordsOf(await this.ask(shard, ['GROUPS', 'LIST']));
-    const own = known.find(({ self }) => self === 'yes');
-    if (own?.id !== shard.id) {
+    const selfRecord = known.find(({ self }) => self === 'yes');
+    if (selfRecord?.id !== shard.id) {
       throw new UnreachableError(`another shard has the address of ${shard.id.slice(0, 8)}`, false);
     }
-    return parseSlots(own.slots ?? '') ?? [];
+    return parseSlots(selfRecord.slots ?? '') ?? [];
   }
 
   async migrationsOf(shard: ShardView): Promise<readonly MigrationStatus[]> {

@@ -38,23 +38,26 @@ export function workstationVariables(
   node: Pick<NodeFolder, 'files'>,
   operator: Variables,
 ): Variables {
-  const own = bucketVariables(node);
+  const variables = bucketVariables(node);
   // The host's identity, and a key file that only the host has, are not available here.
-  delete own[CREDENTIALS_VARIABLE];
-  const keyFile = own[KEY_FILE] ?? '';
-  if (!(keyFile in node.files)) delete own[KEY_FILE];
-  if (KEY_VARIABLES.some((name) => own[name])) {
+  delete variables[CREDENTIALS_VARIABLE];
+  const keyFile = variables[KEY_FILE] ?? '';
+  if (!(keyFile in node.files)) delete variables[KEY_FILE];
+  if (KEY_VARIABLES.some((name) => variables[name])) {
     // Two sets of credentials must not mix, so the operator supplies only the address.
-    const exported = exportedAddress(own, operator);
-    return (name) => (exported.includes(name) ? operator(name) : own[name]);
+    const exported = exportedAddress(variables, operator);
+    return (name) => (exported.includes(name) ? operator(name) : variables[name]);
   }
   // If the operator has no credentials either, the error names the missing key file.
-  return (name) => own[name] || operator(name) || (name === KEY_FILE ? keyFile : undefined);
+  return (name) => variables[name] || operator(name) || (name === KEY_FILE ? keyFile : undefined);
 }
 
 /** The names of the operator's variables that supply an address which backup.env lacks. */
-function exportedAddress(own: Readonly<Record<string, string>>, operator: Variables): string[] {
-  const isUnset = (names: readonly string[]): boolean => !names.some((name) => own[name]);
+function exportedAddress(
+  variables: Readonly<Record<string, string>>,
+  operator: Variables,
+): string[] {
+  const isUnset = (names: readonly string[]): boolean => !names.some((name) => variables[name]);
   const groups = [['STORAGE_EMULATOR_HOST']];
   // A region that is exported without an endpoint says nothing about this bucket.
   if (isUnset(S3_ENDPOINT) && S3_ENDPOINT.some((name) => operator(name))) {

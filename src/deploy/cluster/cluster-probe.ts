@@ -147,9 +147,9 @@ export class ClusterProbe {
         pems[name as keyof PemTexts] = asciiText(Buffer.from(contents, 'base64'));
     }
     // Files that exist only on the host cannot be tested from here.
-    const own = pems.cert !== undefined && pems.key !== undefined ? pems : {};
+    const identity = pems.cert !== undefined && pems.key !== undefined ? pems : {};
     const login = { hosts: this.#hostsOf(null), username: url.username, password };
-    return this.#withSession(login, { ...this.#pems, ...own }, (session) =>
+    return this.#withSession(login, { ...this.#pems, ...identity }, (session) =>
       session.connected(),
     ).then(() => '', reasonOf);
   }

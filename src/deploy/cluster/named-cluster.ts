@@ -37,21 +37,21 @@ export async function findMismatch(
     restore,
     hasDefaultDirectory,
   }: Pick<DeployOptions, 'goal' | 'restore' | 'hasDefaultDirectory'>,
-  own: OwnCluster,
+  deployed: OwnCluster,
 ): Promise<ClusterMismatch | null> {
   const file = flags.profile ?? flags.ambientProfile;
   const isDestructive = goal === 'uninstall' || restore !== null;
   const mismatch = (source: string, isCertain: boolean): ClusterMismatch => ({
-    text: `${source} names another cluster than ${own.path}, which deploy uses`,
+    text: `${source} names another cluster than ${deployed.path}, which deploy uses`,
     isRefused: hasDefaultDirectory && (isCertain || isDestructive),
   });
-  const ownHosts = [...own.hosts, ...own.profile.address.hosts.map(({ host }) => host)];
+  const ownHosts = [...deployed.hosts, ...deployed.profile.address.hosts.map(({ host }) => host)];
   const isOwn = ({ host }: { readonly host: string }) => ownHosts.includes(host.toLowerCase());
   const profile = file ? await readProfile(file).catch(ignoreCliError) : null;
-  if (profile !== null && !shareCa(profile, own.profile)) {
+  if (profile !== null && !shareCa(profile, deployed.profile)) {
     const isElsewhere = !profile.address.hosts.some(isOwn);
     // Clusters in separate networks may have the same private addresses.
-    const hasOtherCa = [profile, own.profile].every((each) => certificatesOf(each).length > 0);
+    const hasOtherCa = [profile, deployed.profile].every((each) => certificatesOf(each).length > 0);
     if (isElsewhere || (hasOtherCa && isDestructive)) {
       if (flags.profile !== undefined) return mismatch(`--profile ${file}`, true);
       if (hasDefaultDirectory) return mismatch(`HELIOS_PROFILE (${file})`, false);

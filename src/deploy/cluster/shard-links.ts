@@ -40,16 +40,16 @@ export class ShardLinks {
 
   /** All nodes of a shard may leave only after its slots have. */
   async refuseActive(leaving: DeployedShard): Promise<void> {
-    const own = await leaving.servingMember();
+    const member = await leaving.servingMember();
     const [base] = await this.#serving();
     const listed = await this.#at(base!, (session) => askAboutShards(session, 'LIST'));
     const isOwn = (address: string): boolean =>
       leaving.leaving.some(({ host }) => address.replace(/:\d+$|[[\]]/g, '') === host);
     const known = listed.find(
       ({ id, members = '' }) =>
-        id === own?.info.get('raft_cluster_id') || members.split(',').some(isOwn),
+        id === member?.info.get('raft_cluster_id') || members.split(',').some(isOwn),
     );
-    if (known === undefined && (own === null || keysIn(own.info) === 0)) return;
+    if (known === undefined && (member === null || keysIn(member.info) === 0)) return;
     const name = known?.id?.slice(0, 8) ?? 'SHARD';
     throw new CliError(
       `${leaving.name} is still in use. Run "helios-cli shards drain ${name}" and "helios-cli ` +
@@ -132,8 +132,8 @@ export class ShardLinks {
 
   /** Null if the cluster is unsharded. */
   async #slotCount(shard: ServingShard): Promise<number | null> {
-    const [own] = await this.#at(shard, (session) => askAboutShards(session, 'LIST'));
-    return own === undefined ? null : Number(own.count);
+    const [firstShard] = await this.#at(shard, (session) => askAboutShards(session, 'LIST'));
+    return firstShard === undefined ? null : Number(firstShard.count);
   }
 
   async #serving(): Promise<ServingShard[]> {

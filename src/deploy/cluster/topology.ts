@@ -22,7 +22,7 @@ import type { LeavingNodes } from './leaving-nodes.js';
 import { ShardMembership } from './membership.js';
 import { ShardLinks } from './shard-links.js';
 
-export interface TopologyParts {
+export interface TopologyInputs {
   readonly run: DeployRun;
   readonly directory: DeploymentDirectory;
   readonly nodes: readonly TargetNode[];
@@ -33,7 +33,7 @@ export interface TopologyParts {
 
 /** A run calls the public methods in their order here. A dry run ends before beforeStores(). */
 export class DeployTopology {
-  readonly #parts: TopologyParts;
+  readonly #inputs: TopologyInputs;
   /** The shards of the inventory. */
   readonly #shards: readonly DeployedShard[];
   readonly #leavingShards: readonly DeployedShard[];
@@ -44,12 +44,12 @@ export class DeployTopology {
   #abandonsRestore = false;
   #mayChange = false;
 
-  constructor(parts: TopologyParts) {
-    const { run, directory, nodes, survey, leaving, rollout } = parts;
+  constructor(inputs: TopologyInputs) {
+    const { run, directory, nodes, survey, leaving, rollout } = inputs;
     const all = DeployedShard.all(run, nodes, leaving.folders);
     const { restore: options } = run.options;
     const { path } = directory;
-    this.#parts = parts;
+    this.#inputs = inputs;
     this.#shards = all.filter(({ listed }) => listed.length > 0);
     this.#leavingShards = all.filter(({ listed }) => listed.length === 0);
     this.#links = new ShardLinks(run, path, this.#shards);
@@ -71,7 +71,7 @@ export class DeployTopology {
 
   /** Changes nothing on the hosts. `backups` has listed its locations. */
   async check(backups: DeployBackups): Promise<void> {
-    const { run, leaving } = this.#parts;
+    const { run, leaving } = this.#inputs;
     await (this.#restore?.load() ?? this.#refuseUnfinishedRestore());
     this.#plan(backups);
     await this.#restore?.refuseUnstoppableNodes();
@@ -94,7 +94,7 @@ export class DeployTopology {
   async beforeStores(): Promise<void> {
     assert(this.#mayChange, 'data and members change only after their plan has passed');
     if (this.#abandonsRestore) {
-      for (const { link } of this.#parts.nodes) await link.call('saveRestoreRecord', null);
+      for (const { link } of this.#inputs.nodes) await link.call('saveRestoreRecord', null);
     }
     await this.#restore?.install();
     await this.#updateMembers();
@@ -106,7 +106,7 @@ export class DeployTopology {
     const restored = this.#restore?.shards ?? [];
     if (restored.length > 0) await this.#links.claimSlots(restored);
     for (const { listed } of await this.#links.addNewShards()) {
-      for (const { id } of listed) this.#parts.rollout.actions[id] ??= 'membership';
+      for (const { id } of listed) this.#inputs.rollout.actions[id] ??= 'membership';
     }
     await this.#restore?.finish();
   }
@@ -130,11 +130,11 @@ export class DeployTopology {
   }
 
   get #isWholeRun(): boolean {
-    return this.#parts.run.options.ids.length === 0;
+    return this.#inputs.run.options.ids.length === 0;
   }
 
   async #updateMembers(): Promise<void> {
-    const { run, rollout } = this.#parts;
+    const { run, rollout } = this.#inputs;
     for (const shard of this.#shards) {
       if (this.#plans.get(shard.number)?.outcome === 'kept')
         await new ShardMembership(run, rollout, shard).update();
@@ -142,7 +142,7 @@ export class DeployTopology {
   }
 
   async #retire(areStores: boolean): Promise<void> {
-    const { leaving, rollout } = this.#parts;
+    const { leaving, rollout } = this.#inputs;
     assert(this.#mayChange && this.#isWholeRun, 'only a run of all nodes retires any');
     for (const folder of leaving.folders.filter(({ isStore }) => isStore === areStores)) {
       rollout.actions[folder.id] = 'uninstall';
@@ -151,7 +151,7 @@ export class DeployTopology {
   }
 
   async #refuseUnfinishedRestore(): Promise<void> {
-    const { run, nodes } = this.#parts;
+    const { run, nodes } = this.#inputs;
     const record = await latestRestore(nodes);
     if (record === null || record.isFinished) return;
     if (!run.options.allowsEmpty) throw unfinishedRestoreError(record);
@@ -160,7 +160,7 @@ export class DeployTopology {
 
   /** Prints what the hosts have and will have. Throws if the run would discard data unasked. */
   #plan(backups: DeployBackups): void {
-    const { run, survey } = this.#parts;
+    const { run, survey } = this.#inputs;
     for (const shard of this.#shards.filter(({ targets }) => targets.length > 0))
       this.#plans.set(shard.number, planShard(run.options, this.#factsOf(shard, backups)));
     for (const line of planLines(survey, (node) => this.#futureOf(node))) run.say(line);
@@ -168,7 +168,7 @@ export class DeployTopology {
   }
 
   #factsOf({ number, name, listed }: DeployedShard, backups: DeployBackups): ShardFacts {
-    const { run, directory, survey } = this.#parts;
+    const { run, directory, survey } = this.#inputs;
     const { records, servedShards } = Deployment.open(directory);
     // A backup from a node that the directory does not know counts for the first shard.
     const shardOf = (node?: string): number =>
@@ -193,7 +193,7 @@ export class DeployTopology {
   }
 
   #futureOf(node: SurveyedNode): string {
-    const { run } = this.#parts;
+    const { run } = this.#inputs;
     const { role, shard, place, found } = node;
     if (place === 'leaving' && this.#isWholeRun)
       return found?.data ? 'removed; its data is set aside' : 'removed';

@@ -43,7 +43,7 @@ const CA_FILE = `${CONFIG_DIRECTORY}/ca.pem`;
 const URL_FILE = `${CONFIG_DIRECTORY}/store.url`;
 const SECRET_FILE = `${CONFIG_DIRECTORY}/lists.secret`;
 
-interface AdoptionParts {
+interface AdoptionInputs {
   readonly terminal: Terminal;
   readonly directory: DeploymentDirectory;
   readonly locks: HostLocks;
@@ -60,11 +60,11 @@ export class Adoption implements DeployOperation {
   readonly changes = {};
   hasChanged = false;
   readonly #context: DeployContext;
-  readonly #parts: AdoptionParts;
+  readonly #inputs: AdoptionInputs;
 
-  constructor(context: DeployContext, parts: AdoptionParts) {
+  constructor(context: DeployContext, inputs: AdoptionInputs) {
     this.#context = context;
-    this.#parts = parts;
+    this.#inputs = inputs;
   }
 
   async run(): Promise<string[]> {
@@ -83,7 +83,7 @@ export class Adoption implements DeployOperation {
       return [];
     }
     this.hasChanged = true;
-    const { directory, revisions, locks } = this.#parts;
+    const { directory, revisions, locks } = this.#inputs;
     await revisions.adopt(nodes.map((folder) => ({ ...locks.hostOf(folder), folder })));
     for (const node of stores) {
       say(`${node.id}: adding the new CA and passwords`);
@@ -100,7 +100,7 @@ export class Adoption implements DeployOperation {
   }
 
   async #read(folder: NodeFolder): Promise<AdoptedNode> {
-    const { directory, locks } = this.#parts;
+    const { directory, locks } = this.#inputs;
     const { id, host, service } = folder;
     const { link, state } = locks.hostOf(folder);
     const { installed } = state;
@@ -117,7 +117,7 @@ export class Adoption implements DeployOperation {
   }
 
   #writeFiles(nodes: readonly AdoptedNode[]): void {
-    const { directory } = this.#parts;
+    const { directory } = this.#inputs;
     for (const [at, node] of nodes.entries()) {
       // The backup key may be lost too. The next run deploys the one that init has set.
       const { isStore, settings } = this.#context.folders[at]!;
@@ -143,7 +143,7 @@ export class Adoption implements DeployOperation {
 
   async #awaitLogin(stores: readonly AdoptedNode[]): Promise<void> {
     const context = this.#context;
-    const { terminal, directory } = this.#parts;
+    const { terminal, directory } = this.#inputs;
     const profile = await readProfile(join(directory.path, PROFILE_FILE));
     const cluster = new ClusterProbe(terminal, profile, stores);
     const obstacle = await waitOut(context, 'cluster', settleMsOf(context), async () => {

@@ -186,10 +186,12 @@ function outOfDateError(changes: readonly UndoneChange[]): CliError {
 function describe(changes: readonly UndoneChange[]): string[] {
   const revisions = new Map(changes.map(({ revision }) => [revision.id, revision]));
   return [...revisions.values()].map(({ id, number, at, from }) => {
-    const own = changes.filter(({ revision }) => revision.id === id);
-    const labels = [...new Set(own.map(({ label }) => label))];
+    const ofRevision = changes.filter(({ revision }) => revision.id === id);
+    const labels = [...new Set(ofRevision.map(({ label }) => label))];
     const named = labels.slice(0, NAMED_CHANGES_MAX).map((label) => {
-      const nodes = new Set(own.filter((each) => each.label === label).map((each) => each.id));
+      const nodes = new Set(
+        ofRevision.filter((each) => each.label === label).map((each) => each.id),
+      );
       return `${label} (${[...nodes].join(', ')})`;
     });
     const rest = labels.length > named.length ? [`${labels.length - named.length} more`] : [];

@@ -17,20 +17,20 @@ import {
 import { type HostRelease, versionOf } from './release.js';
 import { levelOf, type ReleasePlan } from './release-plan.js';
 
-/** `own` is the package of this program. `hosts` supply any other release of the plan. */
+/** `localRelease` is the package of this program. `hosts` supply any other release of the plan. */
 export function runOf(
   context: DeployContext,
   { release, fallback, levelCap }: ReleasePlan,
-  own: HostRelease,
+  localRelease: HostRelease,
   hosts: readonly LockedHost[],
 ): DeployRun {
   assert(levelCap === null || fallback !== null, 'the feature level is held only for a rollback');
   return {
     ...context,
-    release: release === own.id ? own : releaseOnHosts(hosts, release),
+    release: release === localRelease.id ? localRelease : releaseOnHosts(hosts, release),
     fallback: fallback === null ? null : releaseOnHosts(hosts, fallback),
     levelCap,
-    isOwnRelease: release === own.id,
+    isOwnRelease: release === localRelease.id,
   };
 }
 

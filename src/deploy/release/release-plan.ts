@@ -12,7 +12,7 @@ export interface ReleaseFacts {
   readonly options: DeployOptions;
   readonly nodes: readonly SurveyedNode[];
   /** The release of this program. */
-  readonly own: string;
+  readonly localRelease: string;
   /** The fallback of the latest revision. */
   readonly recorded: string | null;
 }
@@ -37,8 +37,9 @@ export function planRelease(facts: ReleaseFacts): ReleasePlan {
     throw new CliError('the hosts have no previous release, because the last upgrade is final');
   }
   if (options.goal === 'finalize') return planFinalization(facts, kept);
-  if (options.keepsRelease) return planOf(keptRelease(facts), kept, facts.own);
-  if (options.restore !== null) return planWithoutUpgrade(facts, fallbackOf(facts.own, kept));
+  if (options.keepsRelease) return planOf(keptRelease(facts), kept, facts.localRelease);
+  if (options.restore !== null)
+    return planWithoutUpgrade(facts, fallbackOf(facts.localRelease, kept));
   if (options.restartsAll) return planWithoutUpgrade(facts, kept);
   return planUpgrade(facts, kept);
 }
@@ -69,27 +70,38 @@ export function fallbackAfter(
   return id && id !== target && levelOf(id) <= levelOf(target) ? id : null;
 }
 
-function planOf(release: string, fallback: string | null, own = release): ReleasePlan {
+function planOf(release: string, fallback: string | null, localRelease = release): ReleasePlan {
   const level = levelOf(fallback ?? release);
   const note =
     `the hosts keep Helios ${versionOf(release)}. A plain "helios-cli deploy" installs this ` +
-    `machine's build of ${versionOf(own)}`;
+    `machine's build of ${versionOf(localRelease)}`;
   return {
     release,
     fallback,
     levelCap: level < levelOf(release) ? level : null,
-    warnings: own === release ? [] : [note],
+    warnings: localRelease === release ? [] : [note],
     objections: [],
   };
 }
 
-function planUpgrade({ options, nodes, own }: ReleaseFacts, kept: string | null): ReleasePlan {
+function planUpgrade(
+  { options, nodes, localRelease }: ReleaseFacts,
+  kept: string | null,
+): ReleasePlan {
   const stores = nodes.filter(({ role, place }) => role !== 'mail' && place === 'listed');
   const installed = stores.flatMap(({ found }) => (found?.version ? [found.release] : []));
-  const plan = planOf(own, fallbackOf(own, fallbackAfter(installed, own, fallbackOf(own, kept))));
+  const plan = planOf(
+    localRelease,
+    fallbackOf(
+      localRelease,
+      fallbackAfter(installed, localRelease, fallbackOf(localRelease, kept)),
+    ),
+  );
   const silent = stores
     .filter((node) => isSelected({ options }, node))
-    .filter(({ found }) => found?.service === 'running' && ![own, ''].includes(found.release));
+    .filter(
+      ({ found }) => found?.service === 'running' && ![localRelease, ''].includes(found.release),
+    );
   if (silent.length === 0 || options.restore !== null || nodes.some(({ store }) => store !== null))
     return plan;
   const objection =
@@ -100,28 +112,28 @@ function planUpgrade({ options, nodes, own }: ReleaseFacts, kept: string | null)
 
 /** A restart or a restore keeps the hosts' release, if they have one. */
 function planWithoutUpgrade(facts: ReleaseFacts, kept: string | null): ReleasePlan {
-  const { own, options } = facts;
+  const { localRelease, options } = facts;
   const releases = installedReleases(facts);
   const [only = ''] = releases.length === 1 ? releases : [];
   const mayKeep = only !== '' && (options.restore === null || levelOf(only) >= FLOOR_LEVEL);
-  if (mayKeep) return planOf(keptRelease(facts), kept, own);
+  if (mayKeep) return planOf(keptRelease(facts), kept, localRelease);
   const plan = planUpgrade(facts, kept);
   if (releases.length === 0) return plan;
   // A disaster may strike during an upgrade, and the restore must not wait for its end.
   if (options.restore !== null) {
-    const warning = `${mixedReleases(releases)}, so the restore installs Helios ${versionOf(own)}`;
+    const warning = `${mixedReleases(releases)}, so the restore installs Helios ${versionOf(localRelease)}`;
     return { ...plan, warnings: [warning] };
   }
   const objection =
-    `${mixedReleases(releases)}, so this run would install Helios ${versionOf(own)}.\n` +
+    `${mixedReleases(releases)}, so this run would install Helios ${versionOf(localRelease)}.\n` +
     'Name nodes of one release, or first finish the upgrade with "helios-cli deploy" or undo it ' +
     'with --rollback';
   return { ...plan, objections: [...plan.objections, objection] };
 }
 
 function planFinalization(facts: ReleaseFacts, kept: string | null): ReleasePlan {
-  const { options, nodes, own } = facts;
-  const release = options.keepsRelease ? keptRelease(facts) : own;
+  const { options, nodes, localRelease } = facts;
+  const release = options.keepsRelease ? keptRelease(facts) : localRelease;
   const listed = nodes.filter(({ place }) => place === 'listed');
   const behind = listed
     .filter((node) => isSelected({ options }, node))
@@ -145,7 +157,7 @@ function planFinalization(facts: ReleaseFacts, kept: string | null): ReleasePlan
 /** The one release of the hosts, or this program's if they have none. */
 function keptRelease(facts: ReleaseFacts): string {
   const releases = installedReleases(facts);
-  const [release = facts.own] = releases;
+  const [release = facts.localRelease] = releases;
   if (releases.length > 1 || release === '') {
     throw new CliError(
       `${mixedReleases(releases)}. Name nodes of one release, or deploy without --keep-release`,

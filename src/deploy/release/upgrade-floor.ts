@@ -57,8 +57,8 @@ function supportedLevelOf(node: SurveyedNode): number {
 
 /** A member that is catching up reports an earlier level, so the highest in its shard decides. */
 function isBelowFloor({ found, shard }: SurveyedNode, nodes: readonly SurveyedNode[]): boolean {
-  const levels = nodes.flatMap(({ store, shard: own }) =>
-    own === shard && store?.cluster ? [store.level] : [],
+  const levels = nodes.flatMap(({ store, shard: nodeShard }) =>
+    nodeShard === shard && store?.cluster ? [store.level] : [],
   );
   return levels.length > 0 ? Math.max(...levels) < FLOOR_LEVEL : found?.isCapped === true;
 }

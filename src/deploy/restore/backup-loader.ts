@@ -34,7 +34,7 @@ import { needsNoRestore, type RestoredShard } from './data-plan.js';
 import { summarizeData } from './data-summary.js';
 import { describePath, type SourceItem } from './restore-source.js';
 
-export interface BackupLoaderParts {
+export interface BackupLoaderInputs {
   readonly run: DeployRun;
   readonly options: ClusterRestoreOptions;
   /** The deployment directory. */
@@ -53,22 +53,22 @@ export function firstVoterOf({ listed }: DeployedShard): NodeFolder {
 }
 
 export class BackupLoader {
-  readonly #parts: BackupLoaderParts;
+  readonly #inputs: BackupLoaderInputs;
   /** Read once, because they may come from standard input. */
   #keys: Promise<BackupKey[]> | undefined;
 
-  constructor(parts: BackupLoaderParts) {
-    const { options, shards } = parts;
+  constructor(inputs: BackupLoaderInputs) {
+    const { options, shards } = inputs;
     if (options.sources.length > 1 && options.sources.length !== shards.length)
       throw new CliError(`--from needs one source, or one for each shard (${shards.length})`);
     if (options.moment !== null && 'index' in options.moment && shards.length > 1)
       throw new CliError('each shard numbers its own log entries, so --at needs a time');
-    this.#parts = parts;
+    this.#inputs = inputs;
   }
 
   /** The options that identify the restore, so that a repeat of the command is recognized. */
   get request(): string {
-    const { moment, sources } = this.#parts.options;
+    const { moment, sources } = this.#inputs.options;
     const places = sources.map((source) => (isBucket(source) ? source : resolve(source)));
     const at =
       moment === null ? [] : ['--at', 'time' in moment ? isoTime(moment.time) : moment.index];
@@ -84,7 +84,7 @@ export class BackupLoader {
     dataDir: string,
     running: { readonly cluster: string | undefined; readonly hasData: boolean },
   ): Promise<RestoredShard | null> {
-    const { run, options } = this.#parts;
+    const { run, options } = this.#inputs;
     const { moment, acceptsOlder } = options;
     return this.#open(shard, async (location, from) => {
       const place = withKeys(location, await this.#readKeys());
@@ -120,7 +120,7 @@ export class BackupLoader {
       };
       const restored = await restoreData(request, run.say);
       const { contents, lines, isGroup, keys, last, endsEarly } = restored;
-      if (!isGroup && shard !== this.#parts.shards[0])
+      if (!isGroup && shard !== this.#inputs.shards[0])
         throw new CliError(`${shard.name} was not part of the cluster at that time`);
       run.say(`cluster: loaded ${contents} on this machine`);
       for (const line of lines) run.say(`cluster: ${line}`);
@@ -148,7 +148,7 @@ export class BackupLoader {
         return this.#latestBackups(shard, place);
       });
     } catch (error) {
-      this.#parts.run.warn(`cannot look for newer backups: ${reasonOf(error).split('\n')[0]}`);
+      this.#inputs.run.warn(`cannot look for newer backups: ${reasonOf(error).split('\n')[0]}`);
       return [];
     }
   }
@@ -157,19 +157,19 @@ export class BackupLoader {
   async #latestBackups(shard: DeployedShard, place: BackupTarget): Promise<SourceItem[]> {
     const catalogue = await listBackups(place);
     const items: SourceItem[] = [];
-    for (const own of backupsByCluster(catalogue.backups)) {
-      if (!own.some((backup) => this.#isOf(shard, backup))) continue;
-      const { cluster } = own[0]!.about;
+    for (const chain of backupsByCluster(catalogue.backups)) {
+      if (!chain.some((backup) => this.#isOf(shard, backup))) continue;
+      const { cluster } = chain[0]!.about;
       const { backup, obstacles } = await planRestore(place, catalogue, null, cluster);
-      const { title, last } = backup ?? own.at(-1)!;
-      const damage = this.#parts.options.acceptsOlder ? undefined : obstacles[0]?.problem;
+      const { title, last } = backup ?? chain.at(-1)!;
+      const damage = this.#inputs.options.acceptsOlder ? undefined : obstacles[0]?.problem;
       items.push({ kind: 'backup', title, cluster, last, damage });
     }
     return items;
   }
 
   #readKeys(): Promise<BackupKey[]> {
-    const { run, options, path } = this.#parts;
+    const { run, options, path } = this.#inputs;
     this.#keys ??= readBackupKeys({
       files: options.identities,
       variable: (name) => process.env[name],
@@ -180,7 +180,7 @@ export class BackupLoader {
   }
 
   #refuseHigherLevel(from: string, level: number): void {
-    const { release, levelCap } = this.#parts.run;
+    const { release, levelCap } = this.#inputs.run;
     const supported = levelCap ?? levelOf(release.version);
     if (level <= supported) return;
     throw new CliError(
@@ -191,12 +191,12 @@ export class BackupLoader {
 
   /** True if several shards must find their backups in one location. */
   #sharesSource(): boolean {
-    return this.#parts.shards.length > 1 && this.#parts.options.sources.length < 2;
+    return this.#inputs.shards.length > 1 && this.#inputs.options.sources.length < 2;
   }
 
   #isOf(shard: DeployedShard, { about }: StoredBackup): boolean {
     if (!this.#sharesSource()) return true;
-    const recorded = this.#parts.records.filter((node) => node.shard === shard.number);
+    const recorded = this.#inputs.records.filter((node) => node.shard === shard.number);
     return [...recorded.map(({ id }) => id), ...shard.listed.map(memberIdOf)].includes(about.node);
   }
 
@@ -204,7 +204,7 @@ export class BackupLoader {
     shard: DeployedShard,
     use: (place: BackupTarget, from: string) => Promise<T>,
   ): Promise<T> {
-    const { run, options, path, shards, holders } = this.#parts;
+    const { run, options, path, shards, holders } = this.#inputs;
     const { sources, acceptsOlder } = options;
     const source = sources[sources.length > 1 ? shards.indexOf(shard) : 0];
     const onUnreachable = (problem: string): void => {

@@ -18,7 +18,7 @@ import type { RestoreRecord } from '../hosts/data-protocol.js';
 import type { SurveyedNode } from '../hosts/survey.js';
 import { memberIdOf } from '../rollout/preflight.js';
 import { forEachNode, type TargetNode, waitOut } from '../run.js';
-import { BackupLoader, type BackupLoaderParts, firstVoterOf } from './backup-loader.js';
+import { BackupLoader, type BackupLoaderInputs, firstVoterOf } from './backup-loader.js';
 import type { RestoredShard } from './data-plan.js';
 import { replaceData } from './host-data.js';
 import { planRepeat, type RepeatPlan } from './repeat-plan.js';
@@ -26,7 +26,7 @@ import { planRepeat, type RepeatPlan } from './repeat-plan.js';
 /** Holds the loaded data until the hosts have it. */
 const STAGING_FOLDER = 'private/restoring';
 
-export interface ClusterRestoreParts extends BackupLoaderParts {
+export interface ClusterRestoreInputs extends BackupLoaderInputs {
   readonly nodes: readonly TargetNode[];
   readonly survey: readonly SurveyedNode[];
   readonly leaving: LeavingNodes;
@@ -62,16 +62,16 @@ export class ClusterRestore {
   readonly loaded = new Map<number, RestoredShard>();
   /** The shards whose checks an interrupted run of the same command has passed. */
   readonly resumed = new Set<number>();
-  readonly #parts: ClusterRestoreParts;
+  readonly #inputs: ClusterRestoreInputs;
   readonly #loader: BackupLoader;
   readonly #staging: string;
   /** Null if there is nothing to restore. */
   #record: RestoreRecord | null = null;
 
-  constructor(parts: ClusterRestoreParts) {
-    this.#parts = parts;
-    this.#loader = new BackupLoader(parts);
-    this.#staging = join(parts.path, STAGING_FOLDER);
+  constructor(inputs: ClusterRestoreInputs) {
+    this.#inputs = inputs;
+    this.#loader = new BackupLoader(inputs);
+    this.#staging = join(inputs.path, STAGING_FOLDER);
   }
 
   /** The numbers of the shards that this run restores. */
@@ -81,13 +81,13 @@ export class ClusterRestore {
 
   /** Loads the backups while the old cluster still runs. Changes nothing on the hosts. */
   async load(): Promise<void> {
-    const { run, nodes, shards } = this.#parts;
+    const { run, nodes, shards } = this.#inputs;
     const { request } = this.#loader;
     const latest = await latestRestore(nodes);
     const repeated = latest?.request === request ? latest : null;
     const resumed = repeated?.isFinished === false ? repeated : null;
     const installed: number[] = [];
-    discardLoadedData(this.#parts.path);
+    discardLoadedData(this.#inputs.path);
     for (const shard of shards) {
       const plan = await this.#planRepeat(shard, repeated);
       if (plan.step === 'keep') {
@@ -126,7 +126,7 @@ export class ClusterRestore {
   /** Stops the nodes, and puts the loaded data in place. The rollout then starts them. */
   async install(): Promise<void> {
     if (this.#record === null) return;
-    const { run, shards } = this.#parts;
+    const { run, shards } = this.#inputs;
     const { startedAt, installed } = this.#record;
     const pending = shards.filter(
       ({ number }) => this.shards.includes(number) && !installed.includes(number),
@@ -147,13 +147,13 @@ export class ClusterRestore {
         origins: { ...this.#record.origins, [shard.number]: this.loaded.get(shard.number)! },
       });
     }
-    discardLoadedData(this.#parts.path);
+    discardLoadedData(this.#inputs.path);
   }
 
   /** Call when the shards serve their slots, and before a mail node starts. */
   async finish(): Promise<void> {
     if (this.#record === null) return;
-    const { run, leaving } = this.#parts;
+    const { run, leaving } = this.#inputs;
     const { namespace } = mailSettings;
     const namespaces = mailNamespacesOf([...run.folders, ...leaving.folders]);
     run.say('cluster: holding the restored mail');
@@ -176,7 +176,7 @@ export class ClusterRestore {
   async #planRepeat(shard: DeployedShard, record: RestoreRecord | null): Promise<RepeatPlan> {
     if (record === null) return { step: 'restore' };
     const source = await this.#loader.describeSource(shard);
-    return planRepeat(this.#parts.run.options, {
+    return planRepeat(this.#inputs.run.options, {
       record,
       shard,
       nodes: this.#nodesOf(shard),
@@ -185,17 +185,17 @@ export class ClusterRestore {
   }
 
   #nodesOf({ number }: DeployedShard): SurveyedNode[] {
-    return this.#parts.survey.filter(({ shard }) => shard === number);
+    return this.#inputs.survey.filter(({ shard }) => shard === number);
   }
 
   /** Shards that are not in the inventory any more end with the restore. */
   #isReplaced(shard: number, restored = this.shards): boolean {
-    return restored.includes(shard) || !this.#parts.shards.some(({ number }) => number === shard);
+    return restored.includes(shard) || !this.#inputs.shards.some(({ number }) => number === shard);
   }
 
   /** An old node that keeps running would accept writes or deliver mail beside the new cluster. */
   async refuseUnstoppableNodes(): Promise<void> {
-    const { run, options, leaving, shards } = this.#parts;
+    const { run, options, leaving, shards } = this.#inputs;
     const restored = [...this.loaded.keys()];
     if (restored.length === 0) return;
     const unreachable = [...leaving.unreachable].filter(([{ shard }]) =>
@@ -225,7 +225,7 @@ export class ClusterRestore {
 
   /** Mail nodes have the shard 0. */
   #stop(isWanted: (shard: number) => boolean): Promise<void> {
-    const { run, nodes, leaving, actions } = this.#parts;
+    const { run, nodes, leaving, actions } = this.#inputs;
     const hosts = [...nodes, ...leaving.hosts.map(({ folder, link }) => ({ ...folder, link }))];
     return forEachNode(
       hosts.filter(({ shard }) => isWanted(shard)),
@@ -239,7 +239,7 @@ export class ClusterRestore {
 
   /** Returns the number of messages on hold. An active message can be held when its lease expires. */
   async #holdMail(namespace: string): Promise<number> {
-    const { run } = this.#parts;
+    const { run } = this.#inputs;
     let held = 0;
     const hold = () =>
       run.cluster.use(null, async (session) => {
@@ -264,7 +264,7 @@ export class ClusterRestore {
     assert(new Set(installed).size === installed.length, 'a restore installs each shard once');
     assert(!isFinished || installed.length === shards.length, 'a finished restore has all shards');
     // One at a time, because two nodes may share a host.
-    for (const { link } of this.#parts.nodes) await link.call('saveRestoreRecord', this.#record);
+    for (const { link } of this.#inputs.nodes) await link.call('saveRestoreRecord', this.#record);
   }
 
   #folderOf({ number }: DeployedShard): string {
@@ -275,8 +275,10 @@ export class ClusterRestore {
 /** The restored node serves no clients until all of its peers have joined. */
 function refuseForeignPeers(shard: DeployedShard): void {
   const { id, settings } = firstVoterOf(shard);
-  const own = shard.listed.map(memberIdOf);
-  const foreign = settings.value(atlasSettings.raftPeers).find((peer) => !own.includes(peer.id));
+  const memberIds = shard.listed.map(memberIdOf);
+  const foreign = settings
+    .value(atlasSettings.raftPeers)
+    .find((peer) => !memberIds.includes(peer.id));
   if (foreign === undefined) return;
   throw new CliError(
     `${id} would wait for its peer ${foreign.id}, which is not in this deployment. Run ` +

@@ -226,9 +226,9 @@ function emptyStartVerdict(shard: ShardFacts): PlanVerdict {
 
 /** An interrupted run may have started the only new node, and the old one has failed since. */
 function hasFormedOwnCluster(nodes: readonly SurveyedNode[]): boolean {
-  const [own, ...others] = listedIn(nodes);
+  const [first, ...others] = listedIn(nodes);
   const answering = nodes.filter(({ store }) => store !== null);
-  return others.length === 0 && own?.store?.keys === 0 && answering.length === 1;
+  return others.length === 0 && first?.store?.keys === 0 && answering.length === 1;
 }
 
 function oldDataObjections({ name, nodes }: ShardFacts): string[] {
@@ -294,11 +294,14 @@ function wasVoter({ role, place, found }: SurveyedNode): boolean {
 /** The cluster of most listed nodes. Failing that, one that serves, and then the older one. */
 function mainCluster(nodes: readonly SurveyedNode[]): string {
   const ranks = [...new Set(nodes.map(clusterOf))].filter(Boolean).map((cluster) => {
-    const own = nodes.filter((node) => clusterOf(node) === cluster);
-    const listed = listedIn(own).length;
+    const members = nodes.filter((node) => clusterOf(node) === cluster);
+    const listed = listedIn(members).length;
     const hasMajority = listed > 1 && listed > listedIn(nodes).length / 2;
-    const serving = own.filter(({ store }) => store?.isServing).length;
-    return { cluster, counts: [Number(hasMajority), serving, own.length, own.length - listed] };
+    const serving = members.filter(({ store }) => store?.isServing).length;
+    return {
+      cluster,
+      counts: [Number(hasMajority), serving, members.length, members.length - listed],
+    };
   });
   ranks.sort((a, b) => b.counts.map((count, at) => count - a.counts[at]!).find(Boolean) ?? 0);
   return ranks[0]?.cluster ?? '';

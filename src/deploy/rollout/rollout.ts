@@ -335,8 +335,8 @@ export class Rollout {
   async #verdict(node: TargetNode): Promise<RestartVerdict> {
     const { cluster } = this.#run;
     const id = memberIdOf(node);
-    const own = await cluster.view(node);
-    if (typeof own !== 'string') return restartVerdict(own, id);
+    const nodeView = await cluster.view(node);
+    if (typeof nodeView !== 'string') return restartVerdict(nodeView, id);
     const view = await cluster.view(null);
     if (
       typeof view !== 'string' &&
@@ -347,7 +347,7 @@ export class Rollout {
     }
     return {
       kind: 'blocked',
-      reason: `the quorum cannot be checked: ${own}. To deploy anyway, stop ${node.service} on its host`,
+      reason: `the quorum cannot be checked: ${nodeView}. To deploy anyway, stop ${node.service} on its host`,
     };
   }
 

@@ -141,13 +141,13 @@ export class Uninstallation implements DeployOperation {
     if (backupDirectory === '' && backupTo !== '') warn(`the backups in ${backupTo} are kept`);
     const directory = backupDirectory || LOCAL_BACKUPS;
     const backups = await link.call('listBackupOwners', directory);
-    const own = ownBackups(backups, clusters);
-    const kept = backups.map(({ name }) => name).filter((name) => !own.includes(name));
+    const deletable = ownBackups(backups, clusters);
+    const kept = backups.map(({ name }) => name).filter((name) => !deletable.includes(name));
     const verb = options.isDryRun ? 'would delete' : 'deleting';
-    say(`${id}: ${verb} ${pluralize(own.length, 'backup')} in ${directory}`);
+    say(`${id}: ${verb} ${pluralize(deletable.length, 'backup')} in ${directory}`);
     if (kept.length > 0)
       warn(`keeping the backups of other clusters in ${directory}: ${kept.join(', ')}`);
-    if (!options.isDryRun) await link.call('deleteBackups', directory, own);
+    if (!options.isDryRun) await link.call('deleteBackups', directory, deletable);
   }
 }
 

@@ -28,12 +28,12 @@ export interface ReadyScreenInput {
 /** Paths in the suggested commands are relative to the working directory. */
 export function readyScreen(facts: ReadyScreenInput): string {
   const { plan, dashboard } = facts;
-  const parts = [['Helios is up.'], nodeTable(facts), redisHints(facts)];
-  if (plan.smtp.length > 0) parts.push(mailHints(facts), apiHints(facts));
-  if (shardsOf(plan)[0]!.length > 2) parts.push(failoverHints(facts));
-  parts.push(['Ctrl-C stops everything. Data and logs stay in:', `  ${plan.dataDir}`]);
-  parts.push([`Dashboard: ${dashboard}`]);
-  return parts.map((lines) => `\n${lines.join('\n')}\n`).join('');
+  const paragraphs = [['Helios is up.'], nodeTable(facts), redisHints(facts)];
+  if (plan.smtp.length > 0) paragraphs.push(mailHints(facts), apiHints(facts));
+  if (shardsOf(plan)[0]!.length > 2) paragraphs.push(failoverHints(facts));
+  paragraphs.push(['Ctrl-C stops everything. Data and logs stay in:', `  ${plan.dataDir}`]);
+  paragraphs.push([`Dashboard: ${dashboard}`]);
+  return paragraphs.map((lines) => `\n${lines.join('\n')}\n`).join('');
 }
 
 function nodeTable({ plan, leaders, pids }: ReadyScreenInput): string[] {

@@ -150,7 +150,7 @@ function releasePlan(
   nodes: readonly SurveyedNode[],
   recorded: string | null = OLD,
 ) {
-  return planRelease({ options: { ...PLAIN, ...mode }, nodes, own: OWN, recorded });
+  return planRelease({ options: { ...PLAIN, ...mode }, nodes, localRelease: OWN, recorded });
 }
 
 describe('each mode in each state of the hosts', () => {

@@ -242,7 +242,7 @@ async function addEntries(
     );
   }
   const known = entries.length - changed;
-  const parts = [
+  const clauses = [
     `Added ${pluralize(changed, 'suppression')}`,
     ...(known > 0 ? [`${countText(known)} already listed`] : []),
     ...(doubtful.marketing > 0
@@ -256,7 +256,7 @@ async function addEntries(
     ...(skipped.length > 0 ? [`${pluralize(skipped.length, 'line')} skipped`] : []),
   ];
   return {
-    lines: [`${parts.join('; ')}.`],
+    lines: [`${clauses.join('; ')}.`],
     data: {
       changed,
       known,
