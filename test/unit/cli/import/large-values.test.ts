@@ -1,9 +1,13 @@
 // The commands that import and restore send for a large value must rebuild that value.
 
 import { expect, it } from 'vitest';
-import { PIECE_BYTES, requestBytes, valueCommands } from '../../../src/cli/import/large-values.js';
-import type { StreamValue } from '../../../src/store/keyspace/stream.js';
-import { LoneMachine } from '../../harness/lone-machine.js';
+import {
+  PIECE_BYTES,
+  requestBytes,
+  valueCommands,
+} from '../../../../src/cli/import/large-values.js';
+import type { StreamValue } from '../../../../src/store/keyspace/stream.js';
+import { LoneMachine } from '../../../harness/lone-machine.js';
 
 it("keeps a large stream's idempotent IDs and their limits, in requests of bounded size", () => {
   const member = new LoneMachine();

@@ -1,9 +1,9 @@
 // Which commands of a replication stream belong to the imported part.
 
 import { expect, it } from 'vitest';
-import { Part } from '../../../src/cli/import/part.js';
-import { StreamParser } from '../../../src/cli/import/stream-parser.js';
-import { encodeCommand } from '../../../src/store/resp/request.js';
+import { Part } from '../../../../src/cli/import/part.js';
+import { StreamParser } from '../../../../src/cli/import/stream-parser.js';
+import { encodeCommand } from '../../../../src/store/resp/request.js';
 
 const JOBS = new Part(3, 5, ['jobs:', 'lock:', 'jobs:mail:']);
 

@@ -2,9 +2,9 @@
 
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
-import { Spool } from '../../../src/cli/import/spool.js';
-import { HAS_DEV_FULL } from '../../harness/system-features.js';
-import { temporaryDirectory } from '../../harness/temporary-directory.js';
+import { Spool } from '../../../../src/cli/import/spool.js';
+import { HAS_DEV_FULL } from '../../../harness/system-features.js';
+import { temporaryDirectory } from '../../../harness/temporary-directory.js';
 
 async function readAll(spool: Spool, bytes: number): Promise<Buffer> {
   const parts: Buffer[] = [];

@@ -1,9 +1,9 @@
 // Parsing and translating the replication stream of an import's source.
 
 import { expect, it } from 'vitest';
-import { StreamParser } from '../../../src/cli/import/stream-parser.js';
-import { type SourceRole, translate } from '../../../src/cli/import/translate.js';
-import { encodeCommand } from '../../../src/store/resp/request.js';
+import { StreamParser } from '../../../../src/cli/import/stream-parser.js';
+import { type SourceRole, translate } from '../../../../src/cli/import/translate.js';
+import { encodeCommand } from '../../../../src/store/resp/request.js';
 
 const LINES = ['SET a ', 'MULTI', 'INCR n', 'SELECT 2', 'SET b \r\n', 'EXEC', 'DEL c'];
 const STREAM = Buffer.concat([
