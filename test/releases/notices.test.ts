@@ -40,7 +40,7 @@ it('the build has the notices of the programs, the dashboard and Lua', () => {
 });
 
 it('the script that browsers load has its own notices', () => {
-  const script = read(REPOSITORY, 'dist/programs/dashboard/main.js');
+  const script = read(REPOSITORY, 'dist/dashboard/main.js');
   expect(script.match(/(?<=^\/\*! )\S+/gm)).toEqual(['preact', 'uplot']);
 });
 
