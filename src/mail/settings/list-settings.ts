@@ -1,14 +1,9 @@
 // The settings of the shared logins, sending domains and suppressions.
 
-import { isIP } from 'node:net';
-import { boolean, duration, kind, list } from '../../config/kinds.js';
-import { InvalidValue, quoted } from '../../config/problem.js';
+import { boolean, duration, list } from '../../config/kinds.js';
 import { setting } from '../../config/setting.js';
+import { ipAddress } from '../deliver/routing/route-kinds.js';
 import { listSecrets } from '../lists/sealing.js';
-
-const ipAddress = kind('address', 'an IP address', (text) =>
-  isIP(text) === 0 ? new InvalidValue(`${quoted(text)} is not an IP address`) : text,
-);
 
 export const listSettings = {
   publicAddresses: setting(

@@ -32,11 +32,10 @@ export interface MailRoute {
   readonly pool?: string | undefined;
 }
 
-const addresses = words(
-  kind('address', 'an IP address', (text) =>
-    isIP(text) === 0 ? new InvalidValue(`${quoted(text)} is not an IP address`) : text,
-  ),
+export const ipAddress = kind('address', 'an IP address', (text) =>
+  isIP(text) === 0 ? new InvalidValue(`${quoted(text)} is not an IP address`) : text,
 );
+const addresses = words(ipAddress);
 
 export const sourceAddresses: Kind<readonly string[]> = kind(
   'address',

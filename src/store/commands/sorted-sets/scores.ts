@@ -1,7 +1,7 @@
 // Ranges in the arguments of sorted set commands, and the scores that ZSCAN prints. The bounds of a
 // range are whatever strtod in C accepts.
 
-import { parseDouble, parseSafeInteger } from '../../../base/text/numbers.js';
+import { DECIMAL, parseDouble, parseSafeInteger } from '../../../base/text/numbers.js';
 import type { SortedSetValue } from '../../keyspace/sorted-set.js';
 import { generalNotation } from '../../lua/number-format.js';
 import { ErrorReply } from '../../resp/reply.js';
@@ -9,11 +9,9 @@ import { cText, NOT_FLOAT_RANGE } from '../errors.js';
 
 const NOT_LEX_RANGE = new ErrorReply('ERR min or max not valid string range item');
 
-const DECIMAL_PATTERN = /^[+-]?(?:[0-9]+\.?[0-9]*|\.[0-9]+)(?:[eE][+-]?[0-9]+)?$/;
-
 /** Like strtod without a check of ERANGE: 1e400 is infinite, 1e-400 is 0. */
 function parseUncheckedDouble(text: string): number | null {
-  return parseDouble(text) ?? (DECIMAL_PATTERN.test(text) ? Number(text) : null);
+  return parseDouble(text) ?? (DECIMAL.test(text) ? Number(text) : null);
 }
 
 /** The half-open rank range [start, end), which is empty if end <= start. */
