@@ -308,8 +308,8 @@ const OUTCOME_RULES: readonly MailMutant[] = [
   {
     name: 'refusals-are-never-alike',
     file: 'mail/lists/suppression-store.ts',
-    from: 'update(words.join())',
-    to: 'update(address)',
+    from: "'sha1', words.join()",
+    to: "'sha1', address",
     scenario: 'hourly limit',
   },
   {
