@@ -12,7 +12,7 @@ import { storeConfigFindings } from './config-findings.js';
 import { withFittingAdvice } from './deployed-advice.js';
 import { isForming } from './failures.js';
 import type { Finding } from './findings.js';
-import { MEMBER_CHECKS, unexplained } from './member-findings.js';
+import { MEMBER_CHECKS, unexplainedConditions } from './member-findings.js';
 import { placementFindings } from './placement-findings.js';
 import { recoveryFindings } from './recovery-findings.js';
 import { RESOURCE_CHECKS } from './resource-findings.js';
@@ -67,7 +67,8 @@ export function diagnose(
 
 export function findingsIn(view: StoreView): Finding[] {
   const all = CHECKS.flatMap((check) => check(view));
-  if (!isForming(view)) all.push(...view.members.flatMap((member) => unexplained(member, all)));
+  if (!isForming(view))
+    all.push(...view.members.flatMap((member) => unexplainedConditions(member, all)));
   return all.sort(problemsFirst);
 }
 

@@ -59,7 +59,7 @@ export const MEMBER_CHECKS: readonly HealthCheck[] = [
 const EXPLAINED_CONDITIONS = conditionSet(['unreachable', 'unresponsive', 'leaderless']);
 
 /** Reports a member's serious conditions if no check has a more specific diagnosis. */
-export function unexplained(member: MemberView, found: readonly Finding[]): Finding[] {
+export function unexplainedConditions(member: MemberView, found: readonly Finding[]): Finding[] {
   const hasProblem = found.some((each) => each.member === member.id && each.level === 'problem');
   if (hasProblem || isFenced(member)) return [];
   const advice = 'If this persists, check its log. docs/reference/conditions.md lists the effects.';
