@@ -36,7 +36,8 @@ export class CachedValue<T> {
     this.#maxTtlMs = options.maxTtlMs ?? TTL_MS_MAX;
   }
 
-  get(): Promise<T> {
+  /** A refresh uses `compute`, so that it can run on the connection of the current request. */
+  get(compute = this.#compute): Promise<T> {
     const now = this.#clock.monotonic();
     const version = this.#currentVersion();
     if (this.#cachedResult === null || now >= this.#expiresAt || version !== this.#cachedVersion) {
@@ -44,15 +45,15 @@ export class CachedValue<T> {
       this.#expiresAt = now + this.#maxTtlMs;
       this.#cachedVersion = version;
       this.#refreshStartedAt = now;
-      this.#cachedResult = this.#refresh(now);
+      this.#cachedResult = this.#refresh(now, compute);
     }
     return this.#cachedResult;
   }
 
-  async #refresh(began: number): Promise<T> {
+  async #refresh(began: number, compute: () => Promise<T>): Promise<T> {
     let ms = 0;
     try {
-      const value = await this.#compute();
+      const value = await compute();
       ms = (this.#clock.monotonic() - began) / this.#dutyCycle;
       return value;
     } finally {

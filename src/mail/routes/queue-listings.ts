@@ -78,14 +78,14 @@ export class QueueListings {
     const total = states.reduce((sum, state) => sum + counts[state], 0);
     const isUnfiltered = Object.keys(others).length === 0;
     if (!isUnfiltered) {
-      return { ...(await this.#cachedList(call, filter, limit, call.input).get()), counts };
+      return { ...(await this.#cachedList(call, filter, limit, call.input)), counts };
     }
     // Sorting the messages of one state scans those of every state.
     const stored = Object.values(counts).reduce((sum, count) => sum + count, 0);
     if (total > SORTED_MESSAGES_MAX || stored > (call.input.scan ?? stored)) {
       return { total, counts, messages: await control.next(states, limit), is_partial: true };
     }
-    return { ...(await this.#cachedList(call, filter, limit, {}).get()), total, counts };
+    return { ...(await this.#cachedList(call, filter, limit, {})), total, counts };
   }
 
   async destinations(call: MailCall, limit: number): Promise<DestinationPage> {
@@ -93,7 +93,7 @@ export class QueueListings {
     const make = async (): Promise<DestinationOverview> => (await readQueue(call)).overview(limit);
     return {
       destinations,
-      ...(await this.#cached(this.#overviewCache, call, [limit], make).get()),
+      ...(await this.#cached(this.#overviewCache, call, [limit], make)),
     };
   }
 
@@ -102,7 +102,7 @@ export class QueueListings {
     filter: MailFilter,
     limit: number,
     range: ScanRange,
-  ): CachedValue<Listing> {
+  ): Promise<Listing> {
     const make = async (): Promise<Listing> => {
       const scan = new QueueScan(range.scan, range.cursor);
       const found = await (await readQueue(call)).list(filter, limit, scan);
@@ -116,7 +116,7 @@ export class QueueListings {
     call: MailCall,
     query: readonly unknown[],
     make: () => Promise<T>,
-  ): CachedValue<T> {
+  ): Promise<T> {
     const cacheKey = JSON.stringify([call.caller!.user.name, call.input.namespace, query]);
     const value =
       cache.get(cacheKey) ??
@@ -126,6 +126,6 @@ export class QueueListings {
         version: () => this.#changeCount,
       });
     cache.set(cacheKey, value);
-    return value;
+    return value.get(make);
   }
 }
