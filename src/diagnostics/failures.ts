@@ -5,11 +5,11 @@ import {
   CONDITION,
   type ConditionSet,
   conditionSet,
+  type Fitness,
+  fitnessOf,
   hasAny,
-  listedStanding,
+  listedFitness,
   type MemberCondition,
-  type Standing,
-  standingOf,
 } from '../base/protocol/conditions.js';
 import {
   type InfoFields,
@@ -33,13 +33,13 @@ export function isFenced(member: MemberView): boolean {
 }
 
 /** Adds what the leader observes to the member's own report. */
-export function memberStanding(member: MemberView): Standing {
-  const link = listedStanding({
+export function memberFitness(member: MemberView): Fitness {
+  const link = listedFitness({
     connected: member.isConnected,
     unresponsive: member.isUnresponsive,
   });
   const lag = (member.lagSeconds ?? 0) * 1_000 > BEHIND_MS ? CONDITION.behind : 0;
-  return standingOf(reportedConditions(member) | link.conditions | lag);
+  return fitnessOf(reportedConditions(member) | link.conditions | lag);
 }
 
 /** True for a voter that runs on an empty data directory, which cannot vote for existing data. */
@@ -96,7 +96,7 @@ function identityConflict(a: InfoFields, b: InfoFields): Detachment | null {
 }
 
 export function isReplicating(member: MemberView): boolean {
-  return memberStanding(member).reachable && !hasCondition(member, 'fenced');
+  return memberFitness(member).reachable && !hasCondition(member, 'fenced');
 }
 
 /** How many more voters can fail. Negative if the write quorum is already lost. */
@@ -106,7 +106,7 @@ export function failureTolerance(members: readonly MemberView[]): number {
   const faults = numberedFields({ members }, 'raft_fault');
   const working = voters
     .filter(
-      (voter) => memberStanding(voter).dependable && (voter.info !== null || !faults.has(voter.id)),
+      (voter) => memberFitness(voter).dependable && (voter.info !== null || !faults.has(voter.id)),
     )
     .map(({ id }) => id);
   const spare = working.length - quorum;

@@ -29,7 +29,7 @@ import {
   isForming,
   isReplicating,
   isUp,
-  memberStanding,
+  memberFitness,
   reportedConditions,
   votersWithData,
 } from './failures.js';
@@ -297,7 +297,7 @@ function checkQuorum(view: StoreView): Finding[] {
     );
   }
   if (failureTolerance(members) <= 0 && voters.length > 2) {
-    const missing = voters.filter((voter) => !memberStanding(voter).dependable).map(({ id }) => id);
+    const missing = voters.filter((voter) => !memberFitness(voter).dependable).map(({ id }) => id);
     const remedy =
       missing.length > 0
         ? `wait for ${missing.join(' and ')} to catch up`
@@ -343,7 +343,7 @@ function checkQuarantine(info: InfoFields, member: MemberView): CheckResult {
 
 /** Only a warning if the leader sees the lag, but the member still serves clients. */
 function checkReplicationLag(_info: InfoFields, member: MemberView): CheckResult {
-  if (!hasAny(memberStanding(member).conditions, CONDITION.behind)) return null;
+  if (!hasAny(memberFitness(member).conditions, CONDITION.behind)) return null;
   const isBehind = hasCondition(member, 'behind');
   const entries = member.lag ?? 0;
   const seconds = member.lagSeconds ?? 0;
@@ -352,7 +352,7 @@ function checkReplicationLag(_info: InfoFields, member: MemberView): CheckResult
     `is ${entries === 0 ? '' : `${countText(entries)} entries `}behind` +
       `${seconds >= 1 ? ` (${formatDuration(seconds * 1_000)})` : ''}` +
       `${isBehind ? ', and refuses clients' : ''}`,
-    memberStanding(member).acknowledges
+    memberFitness(member).acknowledges
       ? 'It catches up automatically. If the lag does not shrink, its disk or network is too slow.'
       : 'It cannot catch up until its other problems are fixed.',
   ];

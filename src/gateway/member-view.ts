@@ -1,6 +1,6 @@
 // Describes the members for the HTTP API. Each node judges liveness from its own peer connections.
 
-import { conditionNames, listedStanding, standingOf } from '../base/protocol/conditions.js';
+import { conditionNames, fitnessOf, listedFitness } from '../base/protocol/conditions.js';
 import type { MemberInfo, PeerInfo } from '../store/replica/group.js';
 import type { Server } from '../store/server/server.js';
 import type { ApiMember, ClusterHealthName, MemberState } from './api-types.js';
@@ -31,8 +31,8 @@ function healthFields(
   upMs: number,
 ): Pick<ApiMember, 'status' | 'conditions' | 'degraded'> {
   const atLeader = leaderView.find(({ id }) => id === member.id) ?? member;
-  const conditions = listedStanding(member).conditions | listedStanding(atLeader).conditions;
-  const { reachable, dependable, serves } = standingOf(conditions);
+  const conditions = listedFitness(member).conditions | listedFitness(atLeader).conditions;
+  const { reachable, dependable, serves } = fitnessOf(conditions);
   const status = stateOf({ ...member, connected: reachable }, upMs);
   return {
     status,

@@ -121,13 +121,13 @@ const STANDALONE_SCENARIOS: Record<string, () => Promise<void>> = {
       '-snapshot-min-interval=0s',
     ]);
     onTestFinished(() => group.stop());
-    const { client, parts } = group.nodes[0]!;
+    const { client, components } = group.nodes[0]!;
     await eventually('a write succeeds', () => client.set('key', 'value'));
-    const { table } = parts.machine.keyspace.database(0);
+    const { table } = components.machine.keyspace.database(0);
     table.setValue(table.find('key'), 'other');
     await eventually('the digests are compared', async () => {
       await client.incr('writes');
-      return parts.integrity.status().splits > 0;
+      return components.integrity.status().splits > 0;
     });
     await doctorReports(client.options.port!, 1, /PROBLEM the members hold different data/);
   },

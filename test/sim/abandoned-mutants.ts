@@ -27,7 +27,7 @@ export const ABANDONED_MUTANTS: readonly Mutant[] = [
   {
     name: 'late-proposal-is-accepted',
     file: 'store/replica/writes/write-path.ts',
-    from: 'this.#parts.time.forEntry() > deadline',
+    from: 'this.#deps.time.forEntry() > deadline',
     to: 'false',
     profile: 'abandoned',
   },
@@ -40,8 +40,8 @@ export const ABANDONED_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'writes-of-ended-connections-stay',
-    file: 'store/replica/writes/write-path.ts',
-    from: 'this.proposals.abandonEnded();',
+    file: 'store/member/assemble.ts',
+    from: 'writes.proposals.abandonEnded();',
     to: '',
     profile: 'abandoned',
   },

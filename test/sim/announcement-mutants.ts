@@ -34,7 +34,7 @@ export const ANNOUNCEMENT_MUTANTS: readonly Mutant[] = [
   {
     name: 'writer-gets-no-announcement',
     file: 'store/replica/writes/write-path.ts',
-    from: 'node !== this.#parts.origin',
+    from: 'node !== this.#deps.origin',
     to: 'false',
     profile: 'announcements',
   },
@@ -131,15 +131,15 @@ export const ANNOUNCEMENT_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'read-waits-for-a-lost-index',
-    file: 'store/replica/replica.ts',
+    file: 'store/replica/reads/read-path.ts',
     from: 'this.#reads.retryAbove(commitIndex);',
     to: '',
     profile: 'announcements',
   },
   {
     name: 'probe-waits-for-a-lost-index',
-    file: 'store/replica/replica.ts',
-    from: 'this.#parts.lag.retryAbove(commitIndex);',
+    file: 'store/replica/reads/read-path.ts',
+    from: 'this.lag.retryAbove(commitIndex);',
     to: '',
     profile: 'announcements',
   },

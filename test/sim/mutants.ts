@@ -78,7 +78,7 @@ export const MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'slow-disk-hangs',
-    file: 'store/member/assemble.ts',
+    file: 'store/replica/node.ts',
     from: 'durable.oldest + store.steps',
     to: 'durable.oldest',
     profile: 'busy',
@@ -357,8 +357,8 @@ export const MUTANTS: readonly Mutant[] = [
   {
     name: 'promoted-without-catching-up',
     file: 'store/supervision/membership/membership-plan.ts',
-    from: '?? false) && standing.acknowledges && caughtUp;',
-    to: '?? false) && standing.acknowledges;',
+    from: '?? false) && fitness.acknowledges && caughtUp;',
+    to: '?? false) && fitness.acknowledges;',
     profile: 'spares',
   },
   {

@@ -250,7 +250,7 @@ export const RING_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'admitted-before-the-log-is-synced',
-    file: 'store/replica/replica.ts',
+    file: 'store/replica/writes/persist.ts',
     from: "const mustSync = kind === 'config';",
     to: 'const mustSync = false;',
     profile: 'ring',

@@ -55,7 +55,7 @@ export const VALUE_MUTANTS: readonly Mutant[] = [
   {
     name: 'missing-values-are-not-fetched',
     file: 'store/replica/value-maintenance.ts',
-    from: 'health.isQuorum(health.votersWithout(0))',
+    from: 'othersCanLead()',
     to: 'false',
     profile: 'bodies',
   },

@@ -241,7 +241,7 @@ const INELIGIBLE = where(({ leadership }) => leadership !== 'eligible');
 const OUT_OF_SYNC = where(({ inSync }) => !inSync);
 
 /** What a member is good for, given all its conditions. */
-export interface Standing {
+export interface Fitness {
   readonly conditions: ConditionSet;
   readonly reachable: boolean;
   /** The member stores entries now. */
@@ -254,7 +254,7 @@ export interface Standing {
   readonly inSync: boolean;
 }
 
-export function standingOf(conditions: ConditionSet): Standing {
+export function fitnessOf(conditions: ConditionSet): Fitness {
   return {
     conditions,
     reachable: !hasAny(conditions, SILENT),
@@ -273,8 +273,8 @@ interface ListedHealth {
   readonly conditions?: readonly string[] | undefined;
 }
 
-export function listedStanding({ connected, unresponsive, conditions }: ListedHealth): Standing {
+export function listedFitness({ connected, unresponsive, conditions }: ListedHealth): Fitness {
   const link = connected ? 0 : CONDITION.unreachable;
   const replies = unresponsive ? CONDITION.unresponsive : 0;
-  return standingOf(conditionSet(conditions ?? []) | link | replies);
+  return fitnessOf(conditionSet(conditions ?? []) | link | replies);
 }

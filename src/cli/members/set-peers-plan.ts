@@ -2,7 +2,7 @@
 
 import type { Peer } from '../../config/peers.js';
 import type { MemberView, StoreView } from '../../diagnostics/cluster-view.js';
-import { memberStanding } from '../../diagnostics/failures.js';
+import { memberFitness } from '../../diagnostics/failures.js';
 
 export interface MembershipGoal {
   readonly peers: readonly Peer[];
@@ -36,14 +36,14 @@ export function nextMembershipStep(view: StoreView, goal: MembershipGoal): Membe
   const [successor] = voters;
   if (successor === undefined) return wait('no voter would remain');
   const unhealthy = voters.filter(
-    (voter) => voter.info === null || !memberStanding(voter).dependable,
+    (voter) => voter.info === null || !memberFitness(voter).dependable,
   );
   if (unhealthy.length > 0) {
     return wait(`${idsOf(unhealthy)} must be healthy before ${idsOf(leaving)} can be removed`);
   }
   // Failed members go first, because removing a healthy member could cost the quorum.
   const followers = leaving.filter(({ id }) => id !== leader);
-  const next = followers.find((member) => !memberStanding(member).dependable) ?? followers.at(-1);
+  const next = followers.find((member) => !memberFitness(member).dependable) ?? followers.at(-1);
   return next === undefined ? { do: 'transfer', id: successor.id } : { do: 'remove', id: next.id };
 }
 

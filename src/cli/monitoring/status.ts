@@ -13,7 +13,7 @@ import type { ProductChecks } from '../../diagnostics/diagnose.js';
 import {
   failureTolerance,
   isReplicating,
-  memberStanding,
+  memberFitness,
   votersWithData,
 } from '../../diagnostics/failures.js';
 import { stateOf } from '../../diagnostics/member-views.js';
@@ -124,7 +124,7 @@ export function summary(view: StoreView): string {
 }
 
 function conditionsOf(member: MemberView): string[] {
-  return conditionNames(memberStanding(member).conditions);
+  return conditionNames(memberFitness(member).conditions);
 }
 
 function hasPlacement({ zone, priority, wantedRole }: MemberView): boolean {

@@ -1,7 +1,7 @@
 // Decides whether the cluster can spare a running member.
 
 import type { StoreView } from '../../diagnostics/cluster-view.js';
-import { memberStanding } from '../../diagnostics/failures.js';
+import { memberFitness } from '../../diagnostics/failures.js';
 
 export type RestartVerdict =
   /** The other voters keep the quorum. */
@@ -22,7 +22,7 @@ export function restartVerdict({ members, leader }: StoreView, id: string): Rest
   );
   if (voters.length + joining.length <= 2) return { kind: 'outage' };
   const others = voters.filter((voter) => voter.id !== id);
-  const missing = others.filter((voter) => !memberStanding(voter).dependable);
+  const missing = others.filter((voter) => !memberFitness(voter).dependable);
   if (others.length - missing.length > voters.length / 2) return { kind: 'safe' };
   const names = [...missing, ...joining].map((member) => member.id).join(' and ');
   return { kind: 'blocked', reason: `a restart would lose the quorum, which needs ${names}` };

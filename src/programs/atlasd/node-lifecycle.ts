@@ -19,7 +19,7 @@ import { Rng } from '../../store/base/rng.js';
 import { sha1Hex } from '../../store/base/sha1.js';
 import type { NodeDiscovery } from '../../store/discovery/node-discovery.js';
 import { identityOf } from '../../store/discovery/proven-identity.js';
-import type { GroupParts } from '../../store/member/assemble.js';
+import type { MemberComponents } from '../../store/member/assemble.js';
 import { loadSealingKey } from '../../store/member/boot/sealing-key.js';
 import { electionTicksOf, type ReplicationLimits } from '../../store/member/boot/start-core.js';
 import { GroupMember, type RestartRequest } from '../../store/member/group-member.js';
@@ -71,7 +71,6 @@ import { checkElectionTimeout } from '../../store/settings/check.js';
 import { hasPlainPort, httpUrlOf, tlsFilesOf, usesTls } from '../../store/settings/client-ports.js';
 import type { Config } from '../../store/settings/load.js';
 import type { Reload, ReloadContext, ReloadReport } from '../../store/settings/reload.js';
-import { hasOriginFailed } from '../../store/supervision/health/failed-origins.js';
 import { placementProfile } from '../../store/supervision/membership/declared-placement.js';
 import { offerProfile } from '../../store/supervision/membership/level-offer.js';
 
@@ -196,8 +195,8 @@ export class NodeLifecycle {
   }
 
   /** For tests and the simulator. Null until the Raft group has started. */
-  get parts(): GroupParts | null {
-    return this.#member.parts;
+  get components(): MemberComponents | null {
+    return this.#member.components;
   }
 
   /**
@@ -238,7 +237,8 @@ export class NodeLifecycle {
     const { readiness, clock } = server;
     while (!this.#stopping) {
       if (this.#configuredSettings.isReady(server) && (await readiness.tryLoaded())) {
-        const { health, replica } = this.parts!;
+        const { supervisor, replica } = this.components!;
+        const { health } = supervisor;
         health.declare(CONDITION.loading, false);
         health.publish();
         replica.schedule();
@@ -335,7 +335,7 @@ export class NodeLifecycle {
     const { openHttpApi } = await import('./http-api.js');
     const options = {
       server,
-      signer: this.#member.parts!.net,
+      signer: this.#member.components!.net,
       entropy: platform.entropy,
       logger: logger.child('http'),
       tls: this.#tls,
@@ -530,21 +530,21 @@ export class NodeLifecycle {
       shutdown: ({ save }) => shutdown(save),
       warn: (message) => logger.child('server').warn(message),
       onClientTurn: () => this.#memoryPolicy?.checkGarbage(),
-      onGateLifted: () => this.parts?.replica.schedule(),
+      onGateLifted: () => this.components?.replica.schedule(),
     };
   }
 
   #createFullServer(group: Group): RespServer {
     const { config, platform, logger } = this.#options;
     const { entropy } = platform;
-    const parts = this.#member.parts!;
-    const { known, store, replica, core } = parts;
+    const components = this.#member.components!;
+    const { known, store, leaderWatch, replica, core } = components;
     const options = this.#serverOptions(group, sha1Hex(known.map(({ id }) => id).join(',')));
     const evictionRng = new Rng(entropy.seed48());
     const server = new RespServer({
       ...options,
       features: {
-        absence: parts.writes.absence,
+        absence: components.writes.absence,
         awaitWrites: (ms) => this.#member.awaitAcceptedWrites(ms),
         fairnessSeed: entropy.seed48(),
       },
@@ -554,16 +554,16 @@ export class NodeLifecycle {
     this.#features = server.features!;
     const memoryPolicy = new MemoryPolicy(server, evictionRng);
     this.#memoryPolicy = memoryPolicy;
-    const hasFailed = (origin: string): boolean => hasOriginFailed(parts, origin);
-    this.#popSettler = new PopSettler({ server, writes: parts.writes, hasFailed });
+    const hasFailed = (origin: string): boolean => components.supervisor.hasOriginFailed(origin);
+    this.#popSettler = new PopSettler({ server, writes: components.writes, hasFailed });
     followUsers(server);
-    limitStaleness(server, this.#member.parts!.staleness);
+    limitStaleness(server, this.#member.components!.staleness);
     this.#configuredUsers.guard(server);
     observeScriptCalls(server, server.executor.scriptActions);
     followReplicas(server);
     this.#failoverNotifications = new FailoverNotifications(server);
     this.#dismissal = new Dismissal(server, this.#features.blocked);
-    parts.leadership.clientHold = this.#features.handover;
+    components.supervisor.leadership.clientHold = this.#features.handover;
     this.#maintenance = MaintenanceNotifications.of(server);
     this.#shards = new Shards({
       server,
@@ -580,7 +580,7 @@ export class NodeLifecycle {
       if (changed.includes(atlasSettings.raftElectionTimeout)) {
         core.electionTicks = electionTicksOf({ ...config, raftElectionTimeout });
       }
-      replica.requestTimeoutMs = writeTimeout;
+      leaderWatch.requestTimeoutMs = writeTimeout;
       Object.assign(this.#profile, placementProfile(settings.values));
       logger.setLevel(logLevel);
       memoryPolicy.reload();

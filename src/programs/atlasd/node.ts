@@ -6,7 +6,7 @@
 import { reasonOf } from '../../base/errors.js';
 import { type PreparedReload, Reloader, secretFilesOf } from '../../service/reloader.js';
 import { FEATURE_LEVEL } from '../../store/commands/spec.js';
-import type { GroupParts } from '../../store/member/assemble.js';
+import type { MemberComponents } from '../../store/member/assemble.js';
 import { REPLICATION_LIMITS } from '../../store/member/boot/start-core.js';
 import type { RestartRequest } from '../../store/member/group-member.js';
 import { systemPlatform } from '../../store/platform/platform.js';
@@ -65,8 +65,8 @@ export class Node {
   }
 
   /** For tests and the simulator. Null until the Raft group has started. */
-  get parts(): GroupParts | null {
-    return this.#lifecycle.parts;
+  get components(): MemberComponents | null {
+    return this.#lifecycle.components;
   }
 
   /**

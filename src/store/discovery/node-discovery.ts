@@ -21,7 +21,7 @@ import { joinThrough } from './join-cluster.js';
 import { planJoin } from './join-plan.js';
 import { identityOf } from './proven-identity.js';
 
-export interface NodeDiscoveryParts {
+export interface NodeDiscoveryDeps {
   readonly config: Config;
   /** The current values: a reload can change secrets and certificates. */
   readonly settings: () => AtlasValues;
@@ -39,7 +39,7 @@ const IDLE_INTERVAL_MS = 60_000;
 const EMPTY_LOOKUPS_MIN = 3;
 
 export class NodeDiscovery {
-  readonly #deps: NodeDiscoveryParts;
+  readonly #deps: NodeDiscoveryDeps;
   readonly #responder: MdnsResponder;
   readonly #hints = new AddressHints();
   /** Monotonic ms. */
@@ -53,14 +53,14 @@ export class NodeDiscovery {
   /** The fields last logged with each message, to suppress repeats. */
   readonly #lastLoggedFields = new Map<string, string>();
 
-  constructor(parts: NodeDiscoveryParts) {
-    const { discoveryName: name, listen, tlsPort, bind } = parts.config;
+  constructor(deps: NodeDiscoveryDeps) {
+    const { discoveryName: name, listen, tlsPort, bind } = deps.config;
     const hosts = (bind.length > 0 ? bind : [listen]).map(({ host }) => host);
-    this.#deps = parts;
+    this.#deps = deps;
     this.#responder = new MdnsResponder({ name, port: listen.port, tlsPort }, hosts);
-    this.#startedAt = parts.clock.monotonic();
+    this.#startedAt = deps.clock.monotonic();
     this.#searchingSince = this.#startedAt;
-    parts.logger.info('Multicast discovery is on', { name });
+    deps.logger.info('Multicast discovery is on', { name });
     void this.#poll();
   }
 
@@ -108,7 +108,7 @@ export class NodeDiscovery {
 
   #unreachableIds(): string[] {
     const { members, nodeId } = this.#identity;
-    const links = this.#deps.member.parts?.links;
+    const links = this.#deps.member.components?.links;
     return members.map(({ id }) => id).filter((id) => id !== nodeId && !links?.isUp(id));
   }
 
@@ -184,7 +184,9 @@ export class NodeDiscovery {
       ({ nodeId, state }) => unreachable.includes(nodeId) && state !== 'removed',
     );
     const found = new Map(moved.map((node) => [node.nodeId, node.raftAddress]));
-    this.#deps.member.parts?.members.alsoDial(this.#hints.update(found, this.#lastLookupAt));
+    this.#deps.member.components?.supervisor.members.alsoDial(
+      this.#hints.update(found, this.#lastLookupAt),
+    );
     const rivals = nodes.filter((node) => node.state === 'member' && node.clusterId !== clusterId);
     if (rivals.length === 0) return;
     this.#logIfChanged('error', 'Another cluster has the same discovery name and secret', {

@@ -8,7 +8,7 @@ import type { Config } from '../settings/load.js';
 
 export function identityOf(member: GroupMember, config: Config): ProvenIdentity {
   return {
-    ...standingOf(member, config),
+    ...clusterStateOf(member, config),
     name: config.discoveryName,
     nodeId: config.raftNodeId,
     key: member.key,
@@ -16,18 +16,21 @@ export function identityOf(member: GroupMember, config: Config): ProvenIdentity 
   };
 }
 
-function standingOf({ parts, contact, wasMember }: GroupMember, config: Config): ClusterStanding {
+function clusterStateOf(
+  { components, contact, wasMember }: GroupMember,
+  config: Config,
+): ClusterStanding {
   const none = { clusterId: '', members: [], hasReplicationFactor: false };
   if (contact !== null)
     return {
       ...none,
       state: config.raftBootstrap && !seeksCluster(config) && !wasMember ? 'founder' : 'outside',
     };
-  if (parts === null) return { ...none, state: 'loading' };
-  if (parts.members.removed) return { ...none, state: 'removed' };
-  const { clusterId, members, replication } = parts.core.membership.roster;
+  if (components === null) return { ...none, state: 'loading' };
+  if (components.supervisor.members.removed) return { ...none, state: 'removed' };
+  const { clusterId, members, replication } = components.core.membership.roster;
   if (clusterId === '' || !members.some(({ id }) => id === config.raftNodeId)) {
-    return { ...none, state: parts.core.admission === 'joining' ? 'outside' : 'loading' };
+    return { ...none, state: components.core.admission === 'joining' ? 'outside' : 'loading' };
   }
   return {
     state: 'member',

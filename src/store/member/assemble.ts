@@ -1,5 +1,6 @@
-// Constructs the parts of one Raft group in dependency order and wires them together. A part
-// receives the group's infrastructure (group-context.ts), and everything else by name.
+// Constructs the components of one member in dependency order: the data path, its supervisor, and
+// the turn that drives both. A component receives the group's infrastructure
+// (replica/group-context.ts), and everything else by name.
 
 import { CONDITION, type ConditionSet } from '../../base/protocol/conditions.js';
 import { formatEndpoint } from '../../config/endpoint.js';
@@ -8,66 +9,62 @@ import type { MemberProfile } from '../peer/handshake.js';
 import type { MemberAddress, PeerLinks } from '../peer/links.js';
 import type { PeerNet } from '../peer/peer-net.js';
 import { blockThread } from '../platform/stop-thread.js';
-import type { Roster } from '../raft/types.js';
-import { Capacities } from '../replica/capacity.js';
+import type { Membership, Roster } from '../raft/types.js';
+import { ApplyPath } from '../replica/apply-path.js';
 import { ClusterTime } from '../replica/cluster-time.js';
 import { DirectoryWatch } from '../replica/directory-watch.js';
 import { NODE_LAGGING, refusalFor } from '../replica/errors.js';
 import type { GroupContext, MemberOptions } from '../replica/group-context.js';
+import { LeaderWatch } from '../replica/leader-watch.js';
+import { ReplicaNode } from '../replica/node.js';
 import { Pacing } from '../replica/pacing.js';
+import { PeriodicWork, type PollTask } from '../replica/periodic-work.js';
+import { QuietCheck } from '../replica/quiet-check.js';
 import { LagMonitor } from '../replica/reads/lag-monitor.js';
+import { ReadPath } from '../replica/reads/read-path.js';
 import { Reads } from '../replica/reads/reads.js';
 import { Staleness } from '../replica/reads/staleness.js';
+import { ReadyExecutor } from '../replica/ready-executor.js';
 import type { ReloadBackoff } from '../replica/reload-backoff.js';
-import { Replica, type ReplicaParts } from '../replica/replica.js';
+import { Replica, type TurnHooks } from '../replica/replica.js';
 import { RingActivation } from '../replica/ring-activation.js';
+import { handleRoleChange } from '../replica/role-change.js';
 import { SavedClockLag } from '../replica/saved-clock-lag.js';
 import { DataCopies } from '../replica/snapshots/data-copies.js';
 import { Integrity } from '../replica/snapshots/integrity.js';
-import { ServedSnapshots } from '../replica/snapshots/served-snapshots.js';
+import { type ServedSnapshotDeps, ServedSnapshots } from '../replica/snapshots/served-snapshots.js';
 import { SnapshotBase } from '../replica/snapshots/snapshot-base.js';
+import { SnapshotLoader } from '../replica/snapshots/snapshot-loader.js';
 import { SnapshotSchedule } from '../replica/snapshots/snapshot-schedule.js';
-import { OwnSnapshots } from '../replica/snapshots/snapshotter.js';
+import { Snapshotter } from '../replica/snapshots/snapshotter.js';
 import { StateTransfer } from '../replica/snapshots/state-transfer.js';
 import { SubscriberCounts } from '../replica/subscriber-counts.js';
 import { ValueMaintenance } from '../replica/value-maintenance.js';
 import { VoterClocks } from '../replica/voter-clocks.js';
+import { Absence } from '../replica/writes/absence.js';
 import { Applier } from '../replica/writes/applier.js';
 import { ApplyBackpressure } from '../replica/writes/apply-backpressure.js';
 import { DurableStream } from '../replica/writes/durable-stream.js';
 import { EntryMaker } from '../replica/writes/entry-maker.js';
+import { type PersistDeps, persist } from '../replica/writes/persist.js';
 import { Thrift } from '../replica/writes/thrift.js';
 import { WritePath } from '../replica/writes/write-path.js';
 import type { DiskSpace } from '../storage/disk-space.js';
 import { SEAL_FILE } from '../storage/stable-seal.js';
-import { DiskMonitor } from '../supervision/health/disk-monitor.js';
-import { FlushLatency } from '../supervision/health/flush-latency.js';
-import { GroupHealth } from '../supervision/health/group-health.js';
-import { StandingTimes } from '../supervision/health/health-history.js';
-import { Leadership } from '../supervision/health/leadership.js';
-import { senseConditions } from '../supervision/health/own-conditions.js';
-import { Administration } from '../supervision/membership/administration.js';
-import { Applicants } from '../supervision/membership/applicants.js';
-import { OwnCluster } from '../supervision/membership/cluster-expansion.js';
+import type { StableStore } from '../storage/stable-store.js';
 import type { Fence } from '../supervision/membership/fence.js';
-import { Formation } from '../supervision/membership/formation.js';
-import { LeaderChanges } from '../supervision/membership/leader-changes.js';
-import { Members, type MembersParts } from '../supervision/membership/members.js';
 import type { PeerCheck } from '../supervision/membership/peer-check.js';
 import type { TimelineGuard } from '../supervision/membership/timeline-guard.js';
+import { MemberSupervisor } from '../supervision/supervisor.js';
 import type { OpenedMember } from './boot/open-member.js';
 import type { SettledMembers } from './boot/settle-members.js';
 import { electionTicksOf, type ReplicationLimits, startCore, tickMsOf } from './boot/start-core.js';
 
 /** What the program supplies to a running member. */
-export interface RunOptions extends MemberOptions {
+export interface RunOptions extends MemberOptions, TurnHooks {
   readonly limits: ReplicationLimits;
   readonly profile: MemberProfile;
   readonly reloadBackoff: ReloadBackoff;
-  /** Submits the client requests that have arrived, so that this turn includes them. */
-  readonly onTurnStart: () => void;
-  /** Flushes the replies of this turn to the clients. */
-  readonly onTurnEnd: () => void;
   /** Called when local clients may have missed entries, and so messages or invalidations. */
   readonly onGap: () => void;
   /** Called when this node is back in a cluster that has continued without it. */
@@ -94,49 +91,36 @@ export interface AssemblyOptions extends RunOptions {
   readonly replaceKey: (() => Promise<string>) | null;
 }
 
-type AssemblyContext = GroupContext & Pick<GroupParts, 'health'> & Pick<MembersParts, 'times'>;
-type MembershipParts = Pick<GroupParts, 'members' | 'changes' | 'capacities'>;
-type DataPathParts = Pick<
-  GroupParts,
-  | 'clocks'
-  | 'pacing'
-  | 'thrift'
-  | 'writes'
-  | 'reads'
-  | 'durable'
-  | 'lag'
-  | 'applier'
-  | 'backpressure'
-  | 'integrity'
-  | 'diskMonitor'
-  | 'directory'
-  | 'time'
-  | 'staleness'
-  | 'subscribers'
->;
-type SnapshotParts = Pick<GroupParts, 'base' | 'own' | 'served' | 'transfer' | 'copies' | 'ring'>;
+/** The data path is built before its supervisor, so its callbacks look the supervisor up. */
+type SupervisorRef = () => MemberSupervisor;
+type WriteComponents = ReturnType<typeof makeWritePath>;
+type RequestComponents = WriteComponents & ReturnType<typeof makeReadPath>;
+type LogComponents = RequestComponents & ReturnType<typeof makeLog>;
+type DataPath = LogComponents & ReturnType<typeof makeSnapshots>;
 
-export interface GroupParts extends ReplicaParts {
+export interface MemberComponents extends GroupContext, DataPath {
   readonly replica: Replica;
-  readonly base: SnapshotBase;
-  readonly copies: DataCopies;
+  readonly node: ReplicaNode;
+  readonly supervisor: MemberSupervisor;
+  readonly hooks: TurnHooks;
+  readonly net: PeerNet;
+  readonly fence: Fence;
+  readonly stable: StableStore;
   readonly space: DiskSpace;
   /** False with -raft=false: the node runs a group of one and reports Raft as disabled. */
   readonly raftEnabled: boolean;
-  readonly applicants: Applicants;
   /** Where clients reach this node, `host:port`. */
   readonly respAddress: string;
   /** The members this node was started with. */
   readonly known: readonly MemberAddress[];
 }
 
-export function assemble(options: AssemblyOptions): GroupParts {
-  const { config, limits, platform, logger, opened, settled, links, net, fatal } = options;
+export function assemble(options: AssemblyOptions): MemberComponents {
+  const { config, limits, platform, logger, opened, settled, links, fatal } = options;
   const time = createClusterTime(options);
   const maker = new EntryMaker(time, platform.entropy);
-  const firstRoster: LeaderChanges['firstRoster'] = (initial) =>
-    membership.changes.firstRoster(initial);
-  const infrastructure: GroupContext = {
+  const firstRoster = (initial: Membership): Roster => supervisor.changes.firstRoster(initial);
+  const context: GroupContext = {
     nodeId: config.raftNodeId,
     core: startCore({ config, limits, platform, opened, settled, maker, firstRoster }),
     machine: opened.machine,
@@ -144,210 +128,313 @@ export function assemble(options: AssemblyOptions): GroupParts {
     links,
     clock: platform.clock,
     disk: platform.disk,
-    net,
     logger,
     schedule: () => replica.schedule(),
     fatal,
   };
-  const health = new GroupHealth(infrastructure, () => senseConditions(driven, replica));
-  const context = { ...infrastructure, health, times: new StandingTimes(infrastructure, health) };
+  const supervisorRef: SupervisorRef = () => supervisor;
   listenToMachine(context);
-  const membership = makeMembership(options, context);
-  const dataPath = makeReadWritePath(options, context, time, maker);
-  const { applicants, ...administration } = makeAdministration(
-    options,
-    context,
-    membership,
-    dataPath,
-  );
-  const { base, copies, ...snapshots } = makeSnapshots(options, context, membership, dataPath);
-  dataPath.diskMonitor.isLow = () => snapshots.own.isCompactionAtRisk;
-  const driven: ReplicaParts = {
-    ...context,
-    ...membership,
-    ...dataPath,
-    ...administration,
-    ...snapshots,
-    values: makeValueMaintenance(options, context, dataPath, snapshots.transfer),
-    stable: opened.stable,
-    fence: options.fence,
-    onTurnStart: options.onTurnStart,
-    onTurnEnd: options.onTurnEnd,
-    onGap: options.onGap,
-    tickMs: tickMsOf(config),
-    requestTimeoutMs: config.writeTimeout,
-    leaseReads: config.raftLeaseReads,
-  };
-  const replica = new Replica(driven);
+  const writePath = makeWritePath(options, context, supervisorRef, time, maker);
+  const requests = { ...writePath, ...makeReadPath(options, context, supervisorRef, writePath) };
+  const log = { ...requests, ...makeLog(options, context, supervisorRef, requests) };
+  const dataPath = { ...log, ...makeSnapshots(options, context, supervisorRef, log) };
+  const node = new ReplicaNode({ ...context, ...dataPath });
+  const supervisor: MemberSupervisor = makeSupervisor(options, node, dataPath);
+  dataPath.applier.capacity = supervisor.capacities.own;
+  const replica: Replica = makeReplica(options, context, dataPath, supervisor);
   return {
-    ...driven,
+    ...context,
+    ...dataPath,
     replica,
-    base,
-    copies,
-    applicants,
+    node,
+    supervisor,
+    hooks: options,
+    net: options.net,
+    fence: options.fence,
+    stable: opened.stable,
     space: opened.space,
     raftEnabled: config.raftEnabled,
-    respAddress: membership.members.identity().respAddress,
+    respAddress: formatEndpoint(config.advertiseAddr),
     known: settled.members,
   };
 }
 
 function makeWritePath(
   options: AssemblyOptions,
-  context: AssemblyContext,
+  context: GroupContext,
+  supervisor: SupervisorRef,
   time: ClusterTime,
   maker: EntryMaker,
-): Pick<DataPathParts, 'clocks' | 'pacing' | 'subscribers' | 'thrift' | 'writes'> {
-  const { opened } = options;
-  const { nodeId, core, machine, links, schedule, health } = context;
+) {
+  const { config, limits, opened } = options;
   const clocks = createVoterClocks(options, context, time);
   const pacing = new Pacing(context);
-  const subscribers = new SubscriberCounts({ core, links, schedule });
+  const subscribers = new SubscriberCounts(context);
   const thrift = new Thrift({ ...context, hasRemoteListeners: () => subscribers.hasRemote });
-  const writes = new WritePath({
+  const leaderWatch = new LeaderWatch({
+    ...context,
+    requestTimeoutMs: config.writeTimeout,
+    onLeaderless: options.onGap,
+  });
+  const absence = new Absence({
+    ...context,
+    acceptedConnections: options.acceptedConnections,
+    isQuorumElecting: () => supervisor().health.isQuorumElecting,
+    onReturn: (absentMs) => {
+      options.onReturn(absentMs);
+      writes.proposals.abandonEnded();
+    },
+  });
+  const writes: WritePath = new WritePath({
     ...context,
     pacing,
     thrift,
-    batchCostMax: options.limits.batchCostMax,
-    fullEntryCost: options.limits.fullEntryCost,
-    origin: originName(nodeId, opened.uuid),
+    absence,
+    leaderWatch,
+    batchCostMax: limits.batchCostMax,
+    fullEntryCost: limits.fullEntryCost,
+    origin: originName(context.nodeId, opened.uuid),
     incarnation: opened.incarnation,
     maker,
     time,
     clocks,
-    onReturn: options.onReturn,
-    isQuorumElecting: () => health.isQuorumElecting,
-    acceptedConnections: options.acceptedConnections,
   });
-  machine.on('longScript', () => writes.absence.noteLongScript());
-  return { clocks, pacing, subscribers, thrift, writes };
+  context.machine.on('longScript', () => absence.noteLongScript());
+  return { time, clocks, pacing, subscribers, thrift, leaderWatch, writes };
 }
 
-function makeReadWritePath(
-  options: AssemblyOptions,
-  context: AssemblyContext,
-  time: ClusterTime,
-  maker: EntryMaker,
-): DataPathParts {
-  const { opened } = options;
-  const { stable } = opened;
-  const { core, machine, store, links, clock, logger, schedule, fatal, health } = context;
-  const writePath = makeWritePath(options, context, time, maker);
-  const { writes, thrift } = writePath;
+function makeReadPath(
+  { config }: AssemblyOptions,
+  context: GroupContext,
+  supervisor: SupervisorRef,
+  { writes, pacing }: WriteComponents,
+) {
+  const { core } = context;
   const reads = new Reads((id) => core.readIndex(id));
   writes.proposals.onFirstApply = () => reads.becomeCurrent();
-  const durable = new DurableStream({
-    saveHardState: ({ term, vote }) => stable.saveHardState(term, vote),
-    appendRecords: (records, done) => store.append(records, done),
-    fatal,
-  });
-  const failRequests = (cause: ConditionSet): void => {
-    health.refresh();
-    writes.proposals.failAll();
-    reads.failAll(refusalFor(cause)!);
-    options.onGap();
-    schedule();
-  };
+  const staleness = new Staleness(context);
   const onBehind = (): void => {
-    health.refresh();
+    supervisor().onConditions();
     writes.proposals.refuseQueued(NODE_LAGGING);
     reads.failAll(NODE_LAGGING);
   };
+  const lag = new LagMonitor({ ...context, onBehind });
+  const leaseReads = config.raftLeaseReads;
+  const readPath = new ReadPath({ ...context, reads, lag, staleness, pacing, leaseReads });
+  return { reads, staleness, lag, readPath };
+}
+
+/** The components that store and apply entries, and those that detect damage to the result. */
+function makeLog(
+  { config, opened, onGap }: AssemblyOptions,
+  context: GroupContext,
+  supervisor: SupervisorRef,
+  { writes, reads, thrift }: RequestComponents,
+) {
+  const { store, schedule, fatal } = context;
+  const failRequests = (cause: ConditionSet): void => {
+    supervisor().onConditions();
+    writes.proposals.failAll();
+    reads.failAll(refusalFor(cause)!);
+    onGap();
+    schedule();
+  };
   return {
-    ...writePath,
-    time,
-    reads,
-    durable,
-    staleness: new Staleness({ core, machine, clock }),
-    lag: new LagMonitor({ core, machine, clock, logger, schedule, onBehind }),
+    durable: new DurableStream({
+      saveHardState: ({ term, vote }) => opened.stable.saveHardState(term, vote),
+      appendRecords: (records, done) => store.append(records, done),
+      fatal,
+    }),
     applier: new Applier({
       ...context,
       thrift,
       entries: opened.entryApplier,
       sink: writes.proposals,
     }),
-    backpressure: new ApplyBackpressure(core, links, options.limits.unappliedBytesMax),
     integrity: new Integrity({
       ...context,
       onQuarantine: () => failRequests(CONDITION.quarantined),
     }),
     directory: new DirectoryWatch({
       ...context,
-      sealPath: `${options.config.raftDataDir}/${SEAL_FILE}`,
+      sealPath: `${config.raftDataDir}/${SEAL_FILE}`,
       onDeleted: () => failRequests(CONDITION['directory-deleted']),
     }),
-    diskMonitor: makeDiskMonitor(options, context, durable),
   };
 }
 
-function makeDiskMonitor(
-  { config, opened }: AssemblyOptions,
-  context: AssemblyContext,
-  durable: DurableStream,
-): DiskMonitor {
-  const { store } = context;
-  return new DiskMonitor({
-    ...context,
-    space: opened.space,
-    latency: new FlushLatency(store, tickMsOf(config)),
-    flush: () => (durable.oldest === null ? null : durable.oldest + store.steps),
-    stallTicks: electionTicksOf(config),
-  });
-}
-
-function makeAdministration(
+function makeSnapshots(
   options: AssemblyOptions,
-  context: AssemblyContext,
-  { members, capacities, changes }: MembershipParts,
-  { writes, thrift, diskMonitor, time }: DataPathParts,
-): Pick<GroupParts, 'administration' | 'applicants' | 'ownCluster' | 'formation' | 'leadership'> {
-  const { settled, peerCheck, reset } = options;
-  const { nodeId, core, clock, logger } = context;
-  const leadership = new Leadership({
-    ...context,
-    disks: diskMonitor,
-    facts: changes.facts,
-    electionMs: options.config.raftElectionTimeout,
-    appendProbe: () => writes.proposeEmpty('tick'),
+  context: GroupContext,
+  supervisor: SupervisorRef,
+  { reads, writes, integrity, applier, lag, durable, time, directory }: LogComponents,
+) {
+  const { config, limits, opened, timelines } = options;
+  const { machine, links } = context;
+  const base = new SnapshotBase(opened.snapshot, directory);
+  const due = createSnapshotSchedule(options, context, supervisor);
+  const shared = { ...context, integrity, base, applier, due, space: opened.space };
+  const snapshotter = new Snapshotter({ ...shared, entriesKept: config.raftSnapshotThreshold });
+  applier.onCheckpoint = (index) => snapshotter.takeAtCheckpoint(index, lag.behind);
+  const served = new ServedSnapshots({
+    ...shared,
+    snapshotter,
+    chunkBytes: limits.snapshotChunkBytes,
+    routeTo: (id) => routeTo(options, supervisor(), id),
+    proposeCheckpoint: () => writes.proposeCheckpoint(),
   });
-  const administration = new Administration({
-    ...options,
-    ...context,
-    members,
-    capacities,
-    changes,
-    leadership,
-    time,
-    onAwaitApplied: () => thrift.noteFollowerUse(),
-    newUuid: () => options.platform.entropy.uuid(),
+  const copies = new DataCopies({
+    ...shared,
+    snapshotter,
+    program: options.profile.program,
+    status: () => supervisor().members.status(),
   });
-  const known = settled.members;
-  const without = options.config.raftFormWithout;
-  return {
-    administration,
-    leadership,
-    applicants: new Applicants({ ...context, administration, members }),
-    ownCluster: new OwnCluster({ ...context, settled, administration, reset }),
-    formation: new Formation({ nodeId, core, peerCheck, clock, logger, known, without }),
+  const onInstalled = (): void => {
+    time.note(machine.time);
+    options.onGap();
+    // Wake the reads that wait for this index now, because there may be no further entry.
+    reads.applied(machine.appliedIndex);
+    writes.stateReplaced();
   };
+  const transfer = new StateTransfer({ ...shared, durable, onInstalled });
+  const loader = new SnapshotLoader({
+    ...shared,
+    transfer,
+    sharesTimeline: (id) => links.identityOf(id)?.timeline?.id === timelines.current?.id,
+  });
+  const ring = new RingActivation({
+    ...context,
+    ringBytes: limits.ringBytes,
+    canSpare: (bytes) => !directory.isDeleted && snapshotter.canSpare(bytes),
+  });
+  const values = new ValueMaintenance({
+    ...shared,
+    file: opened.valueFile,
+    othersCanLead: () => supervisor().health.isQuorum(supervisor().health.votersWithout(0)),
+    reload: options.reload,
+    reloadBackoff: options.reloadBackoff,
+  });
+  return { base, snapshotter, served, copies, transfer, loader, ring, values };
 }
 
-function makeValueMaintenance(
-  { opened, reload, reloadBackoff }: AssemblyOptions,
-  context: AssemblyContext,
-  { integrity, applier }: DataPathParts,
-  transfer: StateTransfer,
-): ValueMaintenance {
-  return new ValueMaintenance({
-    ...context,
-    file: opened.valueFile,
+function makeSupervisor(
+  options: AssemblyOptions,
+  replica: ReplicaNode,
+  { thrift }: DataPath,
+): MemberSupervisor {
+  const { config, platform, opened, settled } = options;
+  return new MemberSupervisor({
+    ...options,
+    replica,
+    nodeId: config.raftNodeId,
+    clock: platform.clock,
+    uuid: opened.uuid,
+    respAddress: formatEndpoint(config.advertiseAddr),
+    raftAddress: formatEndpoint(config.raftAdvertiseAddr),
+    known: settled.members,
+    setAsideLog: opened.setAsideLog,
     space: opened.space,
-    integrity,
-    applier,
-    isReceiving: () => transfer.receiver.isReceiving || transfer.isStaging,
-    reload,
-    reloadBackoff,
+    tickMs: tickMsOf(config),
+    stallTicks: electionTicksOf(config),
+    newUuid: () => platform.entropy.uuid(),
+    onAwaitApplied: () => thrift.noteFollowerUse(),
   });
+}
+
+function makeReplica(
+  options: AssemblyOptions,
+  context: GroupContext,
+  dataPath: DataPath,
+  observer: MemberSupervisor,
+): Replica {
+  const { config, limits, opened } = options;
+  const shared = { ...context, ...dataPath, observer };
+  const applyPath = new ApplyPath(shared);
+  const { timers } = new PeriodicWork({
+    ...shared,
+    tickMs: tickMsOf(config),
+    quiet: new QuietCheck({ ...shared, applyPath }),
+    tasks: pollTasks(options, dataPath, applyPath, observer),
+    flush: () => replica.flushImmediately(),
+  });
+  const backpressure = new ApplyBackpressure(context.core, context.links, limits.unappliedBytesMax);
+  const persistDeps: PersistDeps = {
+    ...shared,
+    timers,
+    backpressure,
+    stable: opened.stable,
+    onDurable: (isDiskIdle) => replica.afterDiskWrite(isDiskIdle),
+  };
+  const ready = new ReadyExecutor({
+    ...shared,
+    backpressure,
+    persist: (output) => persist(persistDeps, output),
+    onRoleChange: (change) => handleRoleChange({ ...shared, timers }, change),
+  });
+  const replica: Replica = new Replica({ ...shared, timers, ready, applyPath, hooks: options });
+  return replica;
+}
+
+/** The background tasks of the data path and of supervision. A task sees what earlier ones did. */
+function pollTasks(
+  { onGap }: AssemblyOptions,
+  { writes, leaderWatch, clocks, integrity, values, loader, directory, ring }: DataPath,
+  applyPath: ApplyPath,
+  { members, health, capacities, changes, administration, expansion, leadership }: MemberSupervisor,
+): PollTask[] {
+  const pollMembers = (): void => {
+    const wasRemoved = members.poll();
+    health.refresh();
+    if (!wasRemoved) return;
+    writes.proposals.failAll();
+    onGap();
+  };
+  return [
+    () => applyPath.poll(),
+    pollMembers,
+    () => leaderWatch.poll(),
+    () => clocks.poll(),
+    () => capacities.poll(),
+    () => changes.poll(),
+    () => integrity.poll(),
+    () => administration.poll(),
+    () => expansion.poll(),
+    () => values.poll(loader),
+    (now) => health.poll(now),
+    (now) => leadership.poll(now),
+    (now) => directory.poll(now),
+    (now) => {
+      if (!members.gone) ring.poll(now);
+    },
+  ];
+}
+
+function routeTo(
+  { links, net, peerCheck }: AssemblyOptions,
+  { members }: MemberSupervisor,
+  id: string,
+): ReturnType<ServedSnapshotDeps['routeTo']> {
+  const at = links.endpointOf(id);
+  const to = at === null ? members.endpointOf(id) : { id, ...at };
+  return to && { to, net, self: () => members.identity(), check: (peer) => peerCheck.check(peer) };
+}
+
+function createSnapshotSchedule(
+  { config, opened }: AssemblyOptions,
+  { clock, machine, store }: GroupContext,
+  supervisor: SupervisorRef,
+): SnapshotSchedule {
+  const policy = {
+    intervalWrites: config.snapshotIntervalCmds,
+    intervalMs: config.snapshotIntervalTime,
+    intervalMsMin: config.snapshotMinInterval,
+  };
+  const memory = {
+    get hardLimit() {
+      return supervisor().capacities.hardLimit;
+    },
+  };
+  return new SnapshotSchedule(policy, clock, machine, store, memory, opened.snapshotMark);
 }
 
 function listenToMachine({ machine, core, links, logger }: GroupContext): void {
@@ -374,7 +461,7 @@ function createClusterTime({ opened, platform }: AssemblyOptions): ClusterTime {
 
 function createVoterClocks(
   options: AssemblyOptions,
-  { core, links, machine, logger }: AssemblyContext,
+  { core, links, machine, logger }: GroupContext,
   time: ClusterTime,
 ): VoterClocks {
   const clock = options.platform.clusterClock ?? options.platform.clock;
@@ -386,89 +473,4 @@ function createVoterClocks(
     fatal,
   });
   return new VoterClocks({ core, links, clock, time, savedLag, machine, logger });
-}
-
-function makeMembership(options: AssemblyOptions, context: AssemblyContext): MembershipParts {
-  const { config, platform, opened, settled, profile, peerCheck } = options;
-  const shared: MembersParts = {
-    ...options,
-    ...context,
-    uuid: opened.uuid,
-    respAddress: formatEndpoint(config.advertiseAddr),
-    raftAddress: formatEndpoint(config.raftAdvertiseAddr),
-    known: settled.members,
-    setAsideLog: opened.setAsideLog,
-  };
-  const members = new Members(shared);
-  const capacities = new Capacities(context, peerCheck, profile);
-  const newUuid = (): string => platform.entropy.uuid();
-  const changes = new LeaderChanges({ ...shared, config, members, capacities, newUuid });
-  return { members, capacities, changes };
-}
-
-function makeSnapshots(
-  { config, limits, opened, peerCheck, profile, timelines, onGap }: AssemblyOptions,
-  context: AssemblyContext,
-  { members, capacities }: MembershipParts,
-  { reads, writes, integrity, applier, lag, durable, time, directory }: DataPathParts,
-): SnapshotParts {
-  const { clock, machine, store, links } = context;
-  const entriesKept = config.raftSnapshotThreshold;
-  const policy = {
-    intervalWrites: config.snapshotIntervalCmds,
-    intervalMs: config.snapshotIntervalTime,
-    intervalMsMin: config.snapshotMinInterval,
-  };
-  const base = new SnapshotBase(opened.snapshot);
-  const shared = { ...context, integrity, base };
-  const due = new SnapshotSchedule(policy, clock, machine, store, capacities, opened.snapshotMark);
-  applier.capacity = capacities.own;
-  const own = new OwnSnapshots({
-    ...shared,
-    directory,
-    space: opened.space,
-    applier,
-    lag,
-    due,
-    entriesKept,
-    raisedAt: () => opened.entryApplier.raisedAt,
-    appendCheckpoint: () => writes.proposeEmpty('checkpoint'),
-  });
-  const served = new ServedSnapshots({
-    ...shared,
-    own,
-    chunkBytes: limits.snapshotChunkBytes,
-    self: () => members.identity(),
-    addressOf: (id) => {
-      const at = links.endpointOf(id);
-      return at === null ? members.endpointOf(id) : { id, ...at };
-    },
-    checkMember: (member) => peerCheck.check(member),
-  });
-  const onInstalled = (): void => {
-    time.note(machine.time);
-    onGap();
-    // Wake the reads that wait for this index now, because there may be no further entry.
-    reads.applied(machine.appliedIndex);
-    writes.stateReplaced();
-  };
-  const { program } = profile;
-  const copies = new DataCopies({ ...shared, own, program, status: () => members.status() });
-  const sharesTimeline = (id: string): boolean =>
-    links.identityOf(id)?.timeline?.id === timelines.current?.id;
-  const transfer = new StateTransfer({
-    ...shared,
-    space: opened.space,
-    applier,
-    durable,
-    due,
-    onInstalled,
-    sharesTimeline,
-  });
-  const ring = new RingActivation({
-    ...context,
-    ringBytes: limits.ringBytes,
-    canSpare: (bytes) => !directory.isDeleted && own.canSpare(bytes),
-  });
-  return { base, own, served, transfer, copies, ring };
 }

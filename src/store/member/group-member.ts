@@ -23,13 +23,13 @@ import { Fence } from '../supervision/membership/fence.js';
 import { formatMembers, formatRoster } from '../supervision/membership/member-addresses.js';
 import { PeerCheck } from '../supervision/membership/peer-check.js';
 import { type GuardedLog, TimelineGuard } from '../supervision/membership/timeline-guard.js';
-import { assemble, type GroupParts, type RunOptions } from './assemble.js';
+import { assemble, type MemberComponents, type RunOptions } from './assemble.js';
 import { Contact } from './boot/contact.js';
 import { forgetKey, type MemberSecurity, readSecurity, replaceKey } from './boot/member-key.js';
 import { MemberMark } from './boot/member-mark.js';
 import { newestMembership, type OpenedMember, openMember } from './boot/open-member.js';
 import {
-  type OutdatedMembersParts,
+  type OutdatedMembersDeps,
   refuseFirstRelease,
   refuseOutdatedMembers,
 } from './boot/outdated-members.js';
@@ -123,7 +123,7 @@ export class GroupMember {
     this.#fence = new Fence({
       nodeId,
       save: (change) => this.#openedMember!.stable.saveFence(this.#openedMember!.uuid, change),
-      onChange: () => this.parts?.health.refresh(),
+      onChange: () => this.components?.supervisor.health.refresh(),
       now: () => clock.monotonic(),
       logger: logger.child('raft'),
       fatal: (error) => this.#handleFatalError(error),
@@ -136,7 +136,7 @@ export class GroupMember {
       fence: (reason) => this.#fence.raise('recovery', reason),
       resync: (reason) => {
         // A node that is still starting resynchronizes when the peer dials again.
-        if (this.parts !== null) restart({ reason, kind: 'rejoin' });
+        if (this.components !== null) restart({ reason, kind: 'rejoin' });
       },
       now: () => clock.monotonic(),
       logger: logger.child('raft'),
@@ -144,8 +144,8 @@ export class GroupMember {
     this.#peerCheck = new PeerCheck({
       nodeId,
       timelines: this.#timelines,
-      membership: () => this.parts?.core.membership ?? NO_MEMBERS,
-      committed: () => this.parts?.core.committedMembership ?? NO_MEMBERS,
+      membership: () => this.components?.core.membership ?? NO_MEMBERS,
+      committed: () => this.components?.core.committedMembership ?? NO_MEMBERS,
       requiresCredentials,
       now: () => clock.monotonic(),
     });
@@ -162,7 +162,7 @@ export class GroupMember {
   }
 
   /** Null until the Raft group has started. */
-  get parts(): GroupParts | null {
+  get components(): MemberComponents | null {
     return this.#peerPort.running;
   }
 
@@ -199,16 +199,16 @@ export class GroupMember {
     if (!settled?.joining) this.#seeds?.stop();
     if (config.raftEnabled && bootstrapsAlone(opened, settled)) await this.#fence.noteBootstrap();
     if (settled === null || this.#stopping) return null;
-    const parts = this.#assemble(opened, settled);
+    const components = this.#assemble(opened, settled);
     opened.entries = [];
-    this.#peerPort.running = parts;
-    this.#group = new ServerPort(parts);
-    parts.members.updateLinks();
-    parts.replica.start();
+    this.#peerPort.running = components;
+    this.#group = new ServerPort(components);
+    components.supervisor.members.updateLinks();
+    components.replica.start();
     return this.#group;
   }
 
-  get #upgradeCheck(): OutdatedMembersParts {
+  get #upgradeCheck(): OutdatedMembersDeps {
     const { config, platform, logger } = this.#options;
     return { config, platform, logger: logger.child('raft'), isCancelled: () => this.#stopping };
   }
@@ -287,8 +287,9 @@ export class GroupMember {
     this.#stopping = true;
     this.#peerPort.contact?.stopWaiting();
     this.#seeds?.stop();
-    if (this.parts === null) return;
-    const { core, clock, administration, leadership } = this.parts;
+    if (this.components === null) return;
+    const { core, clock, supervisor } = this.components;
+    const { administration, leadership } = supervisor;
     administration.announceShutdown();
     if (core.role !== 'leader' || (await leadership.transfer(null)) !== null) return;
     const followsOther = (): boolean => core.role !== 'leader' && core.leader !== '';
@@ -299,8 +300,8 @@ export class GroupMember {
 
   /** Waits for the writes that are pending now, while later ones are still accepted. */
   async awaitAcceptedWrites(limitMs = ACCEPTED_WRITES_MS_MAX): Promise<void> {
-    if (this.parts === null) return;
-    const { clock, writes } = this.parts;
+    if (this.components === null) return;
+    const { clock, writes } = this.components;
     const { proposals } = writes;
     const last = proposals.numbered + proposals.queued;
     const isDone = (): boolean => proposals.bytes === 0 || proposals.firstUnapplied > last;
@@ -319,9 +320,9 @@ export class GroupMember {
   async stop(save: boolean): Promise<void> {
     this.#stopWaitingForDiskSpace();
     // The end of the log may never be committed, if there is no majority.
-    const last = save ? this.parts?.own.takeLast(COMMIT_MS_MAX) : undefined;
+    const last = save ? this.components?.snapshotter.takeLast(COMMIT_MS_MAX) : undefined;
     await Promise.race([last?.catch(() => {}), this.#outOfDiskSpace]);
-    this.parts?.replica.stop();
+    this.components?.replica.stop();
   }
 
   /** Stops the group immediately. Pending writes fail with an unknown outcome. */
@@ -329,7 +330,7 @@ export class GroupMember {
     this.#stopping = true;
     this.#seeds?.stop();
     this.#group?.abandon();
-    this.parts?.replica.stop();
+    this.components?.replica.stop();
   }
 
   /** Prepares the directories for the restart. Call after abandon(). */
@@ -362,12 +363,12 @@ export class GroupMember {
   }
 
   async #closeStore(store: LogStore): Promise<void> {
-    const { parts } = this;
-    if (parts !== null) {
-      parts.base.closed = true;
-      await parts.transfer.receiver.close();
-      await parts.own.close();
-      await parts.base.idle();
+    const { components } = this;
+    if (components !== null) {
+      components.base.closed = true;
+      await components.loader.receiver.close();
+      await components.snapshotter.close();
+      await components.base.idle();
     }
     // Entries may be waiting for a save of the term.
     await this.#openedMember!.stable.load();
@@ -377,10 +378,14 @@ export class GroupMember {
   /** Records where the synced log ends, so that the next start can tell whether it is complete. */
   async #markCleanShutdown(): Promise<void> {
     const { store, stable, uuid, storedCommitIndex } = this.#openedMember!;
-    const { parts } = this;
-    if (parts !== null && (parts.durable.oldest !== null || parts.directory.isDeleted)) return;
+    const { components } = this;
+    if (
+      components !== null &&
+      (components.durable.oldest !== null || components.directory.isDeleted)
+    )
+      return;
     const { lastIndex, lastTerm } = store;
-    const commitIndex = Math.max(storedCommitIndex, parts?.core.applicableIndex ?? 0);
+    const commitIndex = Math.max(storedCommitIndex, components?.core.applicableIndex ?? 0);
     await stable
       .saveShutdown(uuid, { lastIndex, lastTerm, commitIndex })
       .catch((error: unknown) => {
@@ -418,7 +423,7 @@ export class GroupMember {
       key,
       invited: (keys) => this.acceptInvitationsFrom(keys),
       isMember: () => {
-        const roster = this.parts?.core.membership.roster;
+        const roster = this.components?.core.membership.roster;
         return roster !== undefined && rosterMember(roster, config.raftNodeId) !== null;
       },
     });
@@ -469,7 +474,7 @@ export class GroupMember {
     return this.#net!.key;
   }
 
-  #assemble(opened: OpenedMember, settled: SettledMembers): GroupParts {
+  #assemble(opened: OpenedMember, settled: SettledMembers): MemberComponents {
     const { logger, restart } = this.#options;
     const { stable, uuid } = opened;
     const fatal = (error: unknown): void => this.#handleFatalError(error);
@@ -508,7 +513,7 @@ export class GroupMember {
   #handleFatalError(error: unknown): void {
     const { fatal, restart, logger } = this.#options;
     const lost = error instanceof OperationalError && error.code === 'E_LOG_LOST';
-    if (lost && allMembers(this.parts!.core.membership).length > 1) {
+    if (lost && allMembers(this.components!.core.membership).length > 1) {
       restart({ reason: error.message, kind: 'rejoin' });
     } else if (error instanceof MissingValueError && !this.#stopping) {
       // The entry is partly applied, so the data in memory must not be used again.
@@ -529,10 +534,10 @@ export class GroupMember {
     if (this.#isAnnouncingFailure) return;
     const { fatal, platform } = this.#options;
     const links = this.#links;
-    this.parts?.health.announceFailure(diskFailureOf(error));
+    this.components?.supervisor.health.announceFailure(diskFailureOf(error));
     links?.flush();
     // A shutdown in progress must not complete meanwhile, because it would exit with status 0.
-    if (this.parts === null || links === null || links.isDrained || this.#stopping) {
+    if (this.components === null || links === null || links.isDrained || this.#stopping) {
       fatal(error);
       return;
     }
@@ -542,8 +547,8 @@ export class GroupMember {
   }
 
   #guardedLog(): GuardedLog {
-    if (this.parts !== null) {
-      const { lastIndex, lastTerm, membership, admission, role } = this.parts.core;
+    if (this.components !== null) {
+      const { lastIndex, lastTerm, membership, admission, role } = this.components.core;
       const isAdmitted = admission === 'admitted';
       return {
         lastIndex,
@@ -561,7 +566,7 @@ export class GroupMember {
 
   /** The identity that this node sends in a handshake. */
   #identity(): MemberIdentity {
-    if (this.parts !== null) return this.parts.members.identity();
+    if (this.components !== null) return this.components.supervisor.members.identity();
     const { config, level, profile } = this.#options;
     const { raftNodeId: nodeId, advertiseAddr, raftAdvertiseAddr } = config;
     const { uuid, admission: standing } = this.#openedMember!;

@@ -3,7 +3,7 @@
 
 import { isLoopback, splitHostPort } from '../../base/addresses/host-port.js';
 import { FLOOR_LEVEL } from '../../base/feature-levels.js';
-import { standingOf } from '../../base/protocol/conditions.js';
+import { fitnessOf } from '../../base/protocol/conditions.js';
 import type { Logger } from '../../observe/logger.js';
 import type { AcceptedLink } from '../peer/acceptor.js';
 import type { ControlFrame } from '../peer/control-frames.js';
@@ -19,7 +19,6 @@ import type { ForwardedBatch } from '../peer/proposal-codec.js';
 import type { PeerMessage } from '../peer/raft-codec.js';
 import { allMembers } from '../raft/membership.js';
 import { announceHistory, checkHistory } from '../replica/history-check.js';
-import { hasData } from '../supervision/membership/cluster-expansion.js';
 import type { Fence } from '../supervision/membership/fence.js';
 import {
   answerJoin,
@@ -36,10 +35,10 @@ import {
 } from '../supervision/membership/peer-check.js';
 import { asksToWipe } from '../supervision/membership/returning-member.js';
 import type { TimelineGuard } from '../supervision/membership/timeline-guard.js';
-import type { GroupParts } from './assemble.js';
+import type { MemberComponents } from './assemble.js';
 import type { Contact } from './boot/contact.js';
 
-export interface PeerPortParts {
+export interface PeerPortDeps {
   readonly nodeId: string;
   readonly peerCheck: PeerCheck;
   readonly timelines: TimelineGuard;
@@ -56,17 +55,18 @@ export class PeerPort implements LinkEvents {
   /** Set while this node waits for an invitation. */
   contact: Contact | null = null;
   /** Null until this node runs a group. */
-  running: GroupParts | null = null;
-  readonly #parts: PeerPortParts;
+  running: MemberComponents | null = null;
+  readonly #deps: PeerPortDeps;
 
-  constructor(parts: PeerPortParts) {
-    this.#parts = parts;
+  constructor(deps: PeerPortDeps) {
+    this.#deps = deps;
   }
 
   onMessage(message: PeerMessage): void {
     const { running } = this;
-    if (running === null || running.capacities.outgrown || running.directory.isDeleted) return;
-    const { timelines, fence } = this.#parts;
+    if (running === null || running.supervisor.capacities.outgrown || running.directory.isDeleted)
+      return;
+    const { timelines, fence } = this.#deps;
     // A fenced node must not help the other lost members to form a quorum.
     if (fence.isUp) return;
     // Until the recovery is in its log, this node would count votes by the old membership.
@@ -74,8 +74,8 @@ export class PeerPort implements LinkEvents {
     if (isVote && timelines.isPending) return;
     const { replica, core } = running;
     replica.timers.catchUp();
-    replica.updateLeaseClock();
-    replica.silentTicks = 0;
+    running.readPath.updateLeaseClock();
+    running.leaderWatch.silentTicks = 0;
     core.step(message);
     if (message.type === 'readIndex') running.thrift.noteFollowerUse();
     const isForReads =
@@ -114,9 +114,9 @@ export class PeerPort implements LinkEvents {
         running.served.sendForRebuild(from, value);
         break;
       case FrameKind.diskState:
-        running.health.onReport(from, value);
-        running.core.notePeerHealth(from, standingOf(value.conditions).dependable);
-        running.diskMonitor.checkGroupSpace();
+        running.supervisor.health.onReport(from, value);
+        running.core.notePeerHealth(from, fitnessOf(value.conditions).dependable);
+        running.supervisor.diskMonitor.checkGroupSpace();
         break;
       case FrameKind.termHistory:
         if (this.#mustKeepFiles) break;
@@ -136,10 +136,10 @@ export class PeerPort implements LinkEvents {
         if (!replica.timers.asleep) replica.schedule();
         break;
       case FrameKind.adminRequest:
-        void running.administration.onRequest(from, value);
+        void running.supervisor.administration.onRequest(from, value);
         break;
       case FrameKind.adminResponse:
-        running.administration.onResponse(value);
+        running.supervisor.administration.onResponse(value);
         break;
       default:
         kind satisfies never;
@@ -153,22 +153,22 @@ export class PeerPort implements LinkEvents {
   }
 
   onBulkFrame(link: AcceptedLink, kind: number, body: Buffer): void {
-    if (this.running?.capacities.outgrown || this.#mustKeepFiles) link.close();
-    else this.running?.transfer.receiver.onFrame(link, kind, body);
+    if (this.running?.supervisor.capacities.outgrown || this.#mustKeepFiles) link.close();
+    else this.running?.loader.receiver.onFrame(link, kind, body);
   }
 
   onBulkClose(link: AcceptedLink): void {
-    this.running?.transfer.receiver.onClose(link);
+    this.running?.loader.receiver.onClose(link);
   }
 
   onUp({ nodeId }: AuthenticatedPeer): void {
     const { running } = this;
-    this.#parts.peerCheck.refusals.delete(nodeId);
+    this.#deps.peerCheck.refusals.delete(nodeId);
     if (running === null) return;
-    running.members.stopping.delete(nodeId);
+    running.supervisor.members.stopping.delete(nodeId);
     announceHistory(running, [nodeId]);
     running.integrity.onLinkUp(nodeId);
-    running.health.onLinkUp();
+    running.supervisor.health.onLinkUp();
     running.subscribers.onLinkUp(nodeId);
     running.replica.timers.stayAwake();
     running.clocks.ask(nodeId);
@@ -181,13 +181,13 @@ export class PeerPort implements LinkEvents {
     if (running === null) return;
     // The peer resends this state only when it reconnects, so keep it while the inbound link is up.
     if (way === 'in') {
-      running.health.onLinkDown(nodeId);
+      running.supervisor.health.onLinkDown(nodeId);
       running.subscribers.onLinkDown(nodeId);
     }
     running.replica.timers.catchUp();
     running.replica.timers.stayAwake();
     running.core.linkDown(nodeId);
-    running.administration.linkDown(nodeId);
+    running.supervisor.administration.linkDown(nodeId);
     running.replica.schedule();
   }
 
@@ -197,105 +197,105 @@ export class PeerPort implements LinkEvents {
   }
 
   onRefused(nodeId: string, { code, reason }: HandshakeRefusal, key: string): void {
-    this.#parts.peerCheck.refusals.set(nodeId, reason);
+    this.#deps.peerCheck.refusals.set(nodeId, reason);
     // Trust the refusal only if it comes with the member's key: another node may have its address.
-    if (!this.#parts.peerCheck.hasKey(nodeId, key)) return;
-    if (code === 'removed') this.running?.members.noteRemoved();
-    else if (code === 'superseded') this.#parts.fence.raise('recovery', reason);
+    if (!this.#deps.peerCheck.hasKey(nodeId, key)) return;
+    if (code === 'removed') this.running?.supervisor.members.noteRemoved();
+    else if (code === 'superseded') this.#deps.fence.raise('recovery', reason);
   }
 
   onNotice(text: string): void {
-    this.#parts.logger.warn(text);
+    this.#deps.logger.warn(text);
   }
 
   isKnown(member: AuthenticatedPeer): boolean {
-    return this.#parts.peerCheck.isKnown(member);
+    return this.#deps.peerCheck.isKnown(member);
   }
 
   checkMember(member: AuthenticatedPeer): HandshakeRefusal | null {
-    return this.#parts.peerCheck.check(member);
+    return this.#deps.peerCheck.check(member);
   }
 
   checkHello(hello: Hello, remote: string): HandshakeRefusal | null {
     const { running } = this;
     if (this.#isProtectedFrom(remote) && this.#isUpForRecruitment(hello)) {
-      return protectedModeRefusal(this.#parts.nodeId);
+      return protectedModeRefusal(this.#deps.nodeId);
     }
-    const mayLeave = hello.trusted || !this.#parts.requiresCredentials();
-    if (hello.kind === 'join' && !mayLeave) return untrusted(hello, this.#parts.nodeId);
+    const mayLeave = hello.trusted || !this.#deps.requiresCredentials();
+    if (hello.kind === 'join' && !mayLeave) return untrusted(hello, this.#deps.nodeId);
     if (hello.kind === 'join' && hello.level < FLOOR_LEVEL) return levelRefusal(hello, 0);
     if (hello.kind === 'join' && running !== null) {
       if (this.#mustWipe(hello, running)) {
-        this.#parts.leaveCluster('the cluster that removed this node is adding it again');
-        return refusalOf(`${this.#parts.nodeId} is discarding its outdated data; retry`, 'again');
+        this.#deps.leaveCluster('the cluster that removed this node is adding it again');
+        return refusalOf(`${this.#deps.nodeId} is discarding its outdated data; retry`, 'again');
       }
-      const answer = answerJoin(hello, this.#ownStanding(running));
+      const answer = answerJoin(hello, this.#joinState(running));
       if (answer.refusal !== null) return this.#applyJoinAnswer(answer);
-      const rival = running.formation.invite(hello.clusterId);
+      const rival = running.supervisor.formation.invite(hello.clusterId);
       return rival === ''
         ? null
         : refusalOf(`cluster ${rival} is already adding this node`, 'again');
     }
-    const refusal = this.#parts.peerCheck.checkHello(hello);
+    const refusal = this.#deps.peerCheck.checkHello(hello);
     if (refusal === null) this.contact?.offer(hello);
     if (refusal === null || running === null || refusal.cause === 'version') return refusal;
-    const standing = this.#ownStanding(running);
-    const answer = mayLeave ? answerLatePeer(hello, standing) : null;
-    if (!answer?.leave && isClaim(hello, standing)) {
+    const self = this.#joinState(running);
+    const answer = mayLeave ? answerLatePeer(hello, self) : null;
+    if (!answer?.leave && isClaim(hello, self)) {
       // An operator who recovered this node has chosen its data.
-      const isRecovered = this.#parts.timelines.current !== undefined;
-      this.#parts.fence.noteClaim(hello, standing.alone && !isRecovered);
+      const isRecovered = this.#deps.timelines.current !== undefined;
+      this.#deps.fence.noteClaim(hello, self.alone && !isRecovered);
     }
     if (answer?.refusal?.code === 'again') return this.#applyJoinAnswer(answer);
-    const applied = mayLeave ? running.applicants.refused(hello) : null;
+    const applied = mayLeave ? running.supervisor.applicants.refused(hello) : null;
     return answer?.refusal ?? applied ?? refusal;
   }
 
   /** Without a cluster secret or a CA, protected mode trusts only this machine. */
   #isProtectedFrom(remote: string): boolean {
-    const { isProtectedMode, requiresCredentials } = this.#parts;
+    const { isProtectedMode, requiresCredentials } = this.#deps;
     return isProtectedMode() && !requiresCredentials() && !isLoopback(splitHostPort(remote).host);
   }
 
   /** True if this node would form or join a cluster with the peer, whatever key the peer has. */
   #isUpForRecruitment(hello: Hello): boolean {
-    const { peerCheck } = this.#parts;
+    const { peerCheck } = this.#deps;
     if (!peerCheck.hasCluster) return peerCheck.invitedBy === null;
     if (this.running === null) return false;
-    const self = this.#ownStanding(this.running);
+    const self = this.#joinState(this.running);
     return self.alone && !self.hasData && hello.clusterId !== self.clusterId;
   }
 
-  #mustWipe(hello: Hello, running: GroupParts): boolean {
-    const { peerCheck, fence } = this.#parts;
+  #mustWipe(hello: Hello, running: MemberComponents): boolean {
+    const { peerCheck, fence } = this.#deps;
     const isAuthentic = hello.trusted || peerCheck.hasKey(hello.nodeId, hello.key);
     // The log can name the cluster before its ID is stored.
-    const { clusterId } = this.#ownStanding(running);
-    const self = { ...running.members.identity(), clusterId };
+    const { clusterId } = this.#joinState(running);
+    const self = { ...running.supervisor.members.identity(), clusterId };
     return isAuthentic && !fence.isUp && asksToWipe(hello, self);
   }
 
   /** True if neither writes nor a snapshot may change this node's data. */
   get #mustKeepFiles(): boolean {
-    return this.#parts.fence.isUp || this.running?.directory.isDeleted === true;
+    return this.#deps.fence.isUp || this.running?.directory.isDeleted === true;
   }
 
   #applyJoinAnswer({ refusal, leave }: JoinAnswer): HandshakeRefusal | null {
     const reason = 'a cluster lists this node as a member, and its own cluster is empty';
-    if (leave) this.#parts.leaveCluster(reason);
+    if (leave) this.#deps.leaveCluster(reason);
     return refusal;
   }
 
-  #ownStanding({ core, machine, ownCluster }: GroupParts): LocalJoinState {
-    const { nodeId, peerCheck } = this.#parts;
+  #joinState({ core, node, supervisor }: MemberComponents): LocalJoinState {
+    const { nodeId, peerCheck } = this.#deps;
     const members = allMembers(core.membership);
     return {
       nodeId,
       clusterId: peerCheck.clusterId || core.membership.roster.clusterId,
       admission: core.admission,
       alone: members.length === 1 && members[0] === nodeId,
-      hasData: hasData(core, machine),
-      awaits: (id) => ownCluster.awaits(id),
+      hasData: node.hasData,
+      awaits: (id) => supervisor.expansion.awaits(id),
     };
   }
 }

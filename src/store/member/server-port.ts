@@ -26,13 +26,14 @@ import type {
   Reports,
   WriteSource,
 } from '../replica/group.js';
+import { WAITING_BYTES_MAX } from '../replica/node.js';
 import type { Reads } from '../replica/reads/reads.js';
 import type { Replica } from '../replica/replica.js';
 import type { WritePath } from '../replica/writes/write-path.js';
 import type { ErrorReply } from '../resp/reply.js';
-import { WAITING_BYTES_MAX } from '../supervision/health/own-conditions.js';
 import type { Members } from '../supervision/membership/members.js';
-import type { GroupParts } from './assemble.js';
+import type { MemberSupervisor } from '../supervision/supervisor.js';
+import type { MemberComponents } from './assemble.js';
 import { TICKS_PER_HEARTBEAT } from './boot/start-core.js';
 
 /** During shutdown, stop waiting for pending writes after this long without a leader. */
@@ -44,39 +45,41 @@ export class ServerPort implements Group {
   readonly services: GroupServices;
   readonly reports: Reports;
   readonly capacities: Group['capacities'];
-  readonly #parts: GroupParts;
+  readonly #components: MemberComponents;
   readonly #replica: Replica;
+  readonly #supervisor: MemberSupervisor;
   readonly #writes: WritePath;
   readonly #reads: Reads;
   readonly #members: Members;
 
-  constructor(parts: GroupParts) {
-    this.machine = parts.machine;
-    this.entries = parts.writes;
+  constructor(components: MemberComponents) {
+    this.machine = components.machine;
+    this.entries = components.writes;
     this.services = {
-      snapshots: parts.own,
-      copies: parts.copies,
-      subscribers: parts.subscribers,
-      administer: (words) => parts.administration.run(words),
+      snapshots: components.snapshotter,
+      copies: components.copies,
+      subscribers: components.subscribers,
+      administer: (words) => components.supervisor.administration.run(words),
       whenCurrent: (run) => {
-        parts.reads.onCurrent = run;
+        components.reads.onCurrent = run;
       },
     };
-    this.reports = parts.administration.reports;
-    this.capacities = parts.capacities;
-    this.#parts = parts;
-    this.#replica = parts.replica;
-    this.#writes = parts.writes;
-    this.#reads = parts.reads;
-    this.#members = parts.members;
+    this.reports = components.supervisor.administration.reports;
+    this.capacities = components.supervisor.capacities;
+    this.#components = components;
+    this.#replica = components.replica;
+    this.#supervisor = components.supervisor;
+    this.#writes = components.writes;
+    this.#reads = components.reads;
+    this.#members = components.supervisor.members;
   }
 
   now(): number {
-    return this.#parts.time.now();
+    return this.#components.time.now();
   }
 
   safeExpiryTime(now: number): number {
-    const { core } = this.#parts;
+    const { core } = this.#components;
     const { appliedIndex } = this.machine;
     if (!core.isAlone) return 0;
     if (core.lastIndex === appliedIndex) return now;
@@ -90,28 +93,29 @@ export class ServerPort implements Group {
   }
 
   get growthRefusal(): ErrorReply | null {
-    return this.#parts.diskMonitor.groupFull ? DISK_FULL : null;
+    return this.#supervisor.diskMonitor.groupFull ? DISK_FULL : null;
   }
 
   get isDiskLow(): boolean {
-    return this.#parts.diskMonitor.groupLow;
+    return this.#supervisor.diskMonitor.groupLow;
   }
 
   get leads(): boolean {
-    return this.#parts.core.role === 'leader';
+    return this.#components.core.role === 'leader';
   }
 
   get confirmedAt(): number {
-    return this.#replica.quorumContact.confirmedAt;
+    return this.#components.leaderWatch.quorumContact.confirmedAt;
   }
 
   get isInContact(): boolean {
-    const { leader, isAlone } = this.#parts.core;
-    return leader !== '' && (isAlone || this.#replica.silentTicks < 1.5 * TICKS_PER_HEARTBEAT);
+    const { leader, isAlone } = this.#components.core;
+    const { silentTicks } = this.#components.leaderWatch;
+    return leader !== '' && (isAlone || silentTicks < 1.5 * TICKS_PER_HEARTBEAT);
   }
 
   get isQuorumElecting(): boolean {
-    return this.#parts.health.isQuorumElecting;
+    return this.#supervisor.health.isQuorumElecting;
   }
 
   get removed(): boolean {
@@ -119,17 +123,17 @@ export class ServerPort implements Group {
   }
 
   get leaderId(): string {
-    return this.#parts.core.leader;
+    return this.#components.core.leader;
   }
 
   get canReadNow(): boolean {
     if (!this.#reads.isCurrent || this.#members.gone) return false;
-    this.#replica.updateLeaseClock();
-    return this.#parts.core.canReadNow;
+    this.#components.readPath.updateLeaseClock();
+    return this.#components.core.canReadNow;
   }
 
   get staleRefusal(): Group['staleRefusal'] {
-    const { staleness } = this.#parts;
+    const { staleness } = this.#components;
     if (staleness.limitMs === 0 || this.canReadNow) return null;
     if (this.#members.gone) return REMOVED;
     const verdict = staleness.verdict();
@@ -138,7 +142,7 @@ export class ServerPort implements Group {
   }
 
   get conditions(): ConditionSet {
-    const { own } = this.#parts.health;
+    const { own } = this.#supervisor.health;
     // A value can be dropped in the middle of an entry, and a queued read may run right after it.
     return this.machine.keyspace.externalValues.dropped > 0
       ? own | CONDITION['values-dropped']
@@ -150,7 +154,7 @@ export class ServerPort implements Group {
   }
 
   get valueFileBytes(): number {
-    return this.#parts.values.fileBytes;
+    return this.#components.values.fileBytes;
   }
 
   get waitingBytes(): number {
@@ -160,7 +164,7 @@ export class ServerPort implements Group {
   write(write: PendingWrite): void {
     this.#replica.schedule();
     this.#writes.add(write);
-    if (this.waitingBytes > WAITING_BYTES_MAX) this.#parts.health.refresh();
+    if (this.waitingBytes > WAITING_BYTES_MAX) this.#supervisor.health.refresh();
   }
 
   abandonWrites(sources: ReadonlySet<WriteSource>): void {
@@ -172,9 +176,9 @@ export class ServerPort implements Group {
     const excused = this.leads ? CONDITION['directory-deleted'] : 0;
     const refusal = refusalFor(this.conditions & REFUSES_READ_INDEX & ~excused);
     if (refusal !== null) {
-      this.#parts.clock.endOfTurn(() => {
+      this.#components.clock.endOfTurn(() => {
         read.onFailed(refusal);
-        this.#parts.onTurnEnd();
+        this.#components.hooks.onTurnEnd();
       });
       return;
     }
@@ -187,13 +191,13 @@ export class ServerPort implements Group {
   }
 
   status(): GroupStatus {
-    this.#replica.updateLeaseClock();
-    const { core, nodeId, respAddress, links, members } = this.#parts;
-    const { diskMonitor, space, integrity, health, applicants } = this.#parts;
+    this.#components.readPath.updateLeaseClock();
+    const { core, nodeId, respAddress, links, space, integrity } = this.#components;
+    const { members, diskMonitor, health, applicants } = this.#supervisor;
     const status = core.status();
     const { term, leader, commitIndex, appliedIndex, lastIndex, firstIndex, lease } = status;
     return {
-      enabled: this.#parts.raftEnabled,
+      enabled: this.#components.raftEnabled,
       nodeId,
       role: roleName(status),
       leaderId: leader,
@@ -210,7 +214,7 @@ export class ServerPort implements Group {
       voters: status.membership.voters.length,
       peers: members.list().filter(({ id }) => id !== nodeId),
       forwarded: this.#writes.forwarded,
-      elections: this.#replica.elections,
+      elections: this.#components.leaderWatch.elections,
       peerRefusals: links.refusals.counts,
       applicants: applicants.waiting,
       refusedBy: members.refusedBy,
@@ -219,13 +223,13 @@ export class ServerPort implements Group {
       links: {
         unreachable: links.unreachable,
         faults: links.faults,
-        certificateExpiry: this.#parts.net.certificateExpiry,
+        certificateExpiry: this.#components.net.certificateExpiry,
       },
     };
   }
 
   latencies(): Latencies {
-    return { fsync: this.#parts.store.fsyncMicros, ...this.#writes.timer.summary() };
+    return { fsync: this.#components.store.fsyncMicros, ...this.#writes.timer.summary() };
   }
 
   membership(): MembershipStatus {
@@ -245,7 +249,7 @@ export class ServerPort implements Group {
   }
 
   persistence(): PersistenceStatus {
-    return this.#parts.own.status();
+    return this.#components.snapshotter.status();
   }
 
   /**
@@ -253,8 +257,8 @@ export class ServerPort implements Group {
    * latest after `limitMs`, or earlier if there is no leader any more.
    */
   async drain(limitMs: number): Promise<void> {
-    this.#parts.health.declare(CONDITION.stopping, true);
-    const { clock, core } = this.#parts;
+    this.#supervisor.health.declare(CONDITION.stopping, true);
+    const { clock, core } = this.#components;
     let ledAt = clock.monotonic();
     await waitUntil(clock, limitMs, () => {
       const now = clock.monotonic();
@@ -266,9 +270,9 @@ export class ServerPort implements Group {
 
   /** Refuses new writes, and fails pending writes with an unknown outcome. */
   abandon(): void {
-    this.#parts.health.declare(CONDITION.stopping, true);
+    this.#supervisor.health.declare(CONDITION.stopping, true);
     this.#writes.proposals.failAll();
-    this.#parts.onTurnEnd();
+    this.#components.hooks.onTurnEnd();
   }
 }
 

@@ -15,7 +15,7 @@ import { EntryApplier } from '../replica/writes/entry-applier.js';
 import { loadRdbFile } from '../storage/rdb/reader.js';
 import { SnapshotWriter } from '../storage/rdb/snapshot-writer.js';
 import { LogAssembler } from '../storage/segment.js';
-import type { OwnDataOptions, ReplayEnd } from './directory-data.js';
+import type { DirectoryDataOptions, ReplayEnd } from './directory-data.js';
 
 /** The digest of the state at an entry. */
 export interface KnownDigest {
@@ -27,7 +27,7 @@ const KEYS_PER_STEP = 1024;
 
 /** `known` lists the digests to verify. Rejects with an OperationalError. */
 export async function loadStoredData(
-  { skipEntry, logger }: Pick<OwnDataOptions, 'skipEntry' | 'logger'>,
+  { skipEntry, logger }: Pick<DirectoryDataOptions, 'skipEntry' | 'logger'>,
   backup: StoredBackup,
   machine: Machine,
   moment: RestorePoint | null,

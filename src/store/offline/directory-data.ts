@@ -21,7 +21,7 @@ import { DETACHED_RING_WARNING, openLogView } from '../storage/ring/log-view.js'
 import { SEAL_FILE, scanSeal } from '../storage/stable-seal.js';
 import { listUndoCopies } from '../storage/undo-copies.js';
 
-export interface OwnDataOptions {
+export interface DirectoryDataOptions {
   readonly platform: Platform;
   /** Entries to skip because applying them fails. */
   readonly skipEntry: readonly EntryMark[];
@@ -38,7 +38,7 @@ export interface ReplayEnd {
   readonly lostTail?: string | undefined;
 }
 
-export interface OwnDataReport extends ReplayEnd {
+export interface DirectoryDataReport extends ReplayEnd {
   /** Length of the unfinished write at the end of the log. */
   readonly cutBytes: number;
 }
@@ -63,12 +63,12 @@ export async function findUndoCopy(
 }
 
 /** Loads the snapshot and replays the log up to the restore point. */
-export async function loadOwnData(
-  { platform: { disk }, skipEntry, logger }: OwnDataOptions,
+export async function loadDirectoryData(
+  { platform: { disk }, skipEntry, logger }: DirectoryDataOptions,
   { directory, files, view }: OwnBackup,
   machine: Machine,
   moment: RestorePoint | null = null,
-): Promise<OwnDataReport> {
+): Promise<DirectoryDataReport> {
   const log = await readLog(disk, directory, files, null, undefined, view);
   const { snapshot, cut } = log;
   const isRingMissing = files.incr.length > 0 && (await lacksRing(disk, directory));

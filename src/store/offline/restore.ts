@@ -23,17 +23,17 @@ import { endRestore, markRestore, refuseUnfinishedRestore } from '../storage/res
 import { openStableStore } from '../storage/stable-store.js';
 import { type KnownDigest, loadStoredData } from './backup-data.js';
 import {
+  type DirectoryDataOptions,
   findUndoCopy,
-  loadOwnData,
+  loadDirectoryData,
   luaOf,
-  type OwnDataOptions,
   type ReplayEnd,
 } from './directory-data.js';
 import { writeFirstSnapshot } from './first-snapshot.js';
 import { loadPlainData } from './plain-data.js';
 import { restoreUsers } from './restored-users.js';
 
-export interface RestoreSource extends OwnDataOptions {
+export interface RestoreSource extends DirectoryDataOptions {
   /**
    * A backup target, a single backup, a data directory, an AOF directory, an RDB file or a
    * redis.conf.
@@ -184,7 +184,7 @@ async function loadState(options: RestoreSource, machine: Machine): Promise<Load
   const found = await findBackup(disk, from);
   if ('directory' in found) {
     const undo = await findUndoCopy(disk, found, moment);
-    const reached = await loadOwnData(options, undo ?? found, machine, moment);
+    const reached = await loadDirectoryData(options, undo ?? found, machine, moment);
     return { ...own, ...reached, from: undo?.directory ?? from };
   }
   if (moment !== null) {

@@ -3,7 +3,7 @@
 
 import type { GroupContext } from './group-context.js';
 
-export interface DirectoryWatchParts
+export interface DirectoryWatchDeps
   extends Pick<GroupContext, 'store' | 'disk' | 'clock' | 'logger' | 'fatal'> {
   /** The file with the term and the vote, which may be on another volume than the log. */
   readonly sealPath: string;
@@ -16,17 +16,17 @@ const IDLE_CHECK_INTERVAL_MS = 5000;
 
 export class DirectoryWatch {
   isDeleted = false;
-  readonly #parts: DirectoryWatchParts;
+  readonly #deps: DirectoryWatchDeps;
   /** Monotonic ms. Infinity during a check, so that a hanging disk blocks only one thread. */
   #checkedAt = 0;
   #lastIndexAtCheck = 0;
 
-  constructor(parts: DirectoryWatchParts) {
-    this.#parts = parts;
+  constructor(deps: DirectoryWatchDeps) {
+    this.#deps = deps;
   }
 
   poll(now: number): void {
-    const { store, fatal } = this.#parts;
+    const { store, fatal } = this.#deps;
     const isIdle = store.lastIndex === this.#lastIndexAtCheck;
     if (now - this.#checkedAt < (isIdle ? IDLE_CHECK_INTERVAL_MS : CHECK_INTERVAL_MS)) return;
     this.#checkedAt = Number.POSITIVE_INFINITY;
@@ -36,7 +36,7 @@ export class DirectoryWatch {
 
   /** A deletion is final: files that were copied back would lack the latest writes. */
   async #check(): Promise<void> {
-    const { store, disk, clock, logger, sealPath, onDeleted } = this.#parts;
+    const { store, disk, clock, logger, sealPath, onDeleted } = this.#deps;
     // Other errors are left to the next write.
     const hasSeal = await disk.exists(sealPath).catch(() => true);
     if (hasSeal && !(await store.isDeleted())) {

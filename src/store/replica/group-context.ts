@@ -7,7 +7,6 @@ import type { LoggedRecord } from '../base/log-entry.js';
 import type { Catalogue } from '../commands/catalogue.js';
 import type { Machine } from '../machine/machine.js';
 import type { PeerLinks } from '../peer/links.js';
-import type { PeerNet } from '../peer/peer-net.js';
 import type { Platform } from '../platform/platform.js';
 import type { RaftCore } from '../raft/core.js';
 import type { Config } from '../settings/load.js';
@@ -33,7 +32,6 @@ export interface GroupContext {
   readonly links: PeerLinks;
   readonly clock: Clock;
   readonly disk: Disk;
-  readonly net: PeerNet;
   readonly logger: Logger;
   /** Schedules a turn. Call it after giving the core, the links or a queue new work. */
   readonly schedule: () => void;

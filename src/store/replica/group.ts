@@ -71,7 +71,7 @@ export interface PeerInfo extends Pick<MemberProfile, 'httpUrl' | 'program' | 't
   readonly connected: boolean;
   /** Connected, but the leader gets no replies. */
   readonly unresponsive?: boolean;
-  /** Read them with `listedStanding`. */
+  /** Read them with `listedFitness`. */
   readonly conditions?: readonly MemberCondition[];
   /** True if clients should not be sent to the member, even if it is connected. */
   readonly withdrawn?: boolean;
@@ -298,7 +298,7 @@ export interface GroupRequests {
   readonly staleRefusal: ErrorReply | 'waits' | null;
   /**
    * The error for every data command while this node's data is wrong, or another node may own the
-   * data (own-cluster.ts); otherwise null.
+   * data (cluster-expansion.ts); otherwise null.
    */
   readonly quarantine: ErrorReply | null;
 }
@@ -369,7 +369,7 @@ export interface BackupCopies {
   follow(stored: number): LogCopy;
 }
 
-/** The parts of a group that exist only once the node has loaded its data. */
+/** The services of a group that exist only once the node has loaded its data. */
 export interface GroupServices {
   readonly snapshots: LocalSnapshots;
   readonly copies: BackupCopies;

@@ -7,11 +7,11 @@
 // sleep therefore never counts for more ticks than were planned, and a late alarm ends the sleep.
 //
 // Code must not rely on the next turn coming soon. It either calls `schedule()`, or adds a
-// condition to `#isQuiet` in replica.ts.
+// condition to quiet-check.ts.
 
 import type { Clock, Timer } from '../../platform/time/clock.js';
 
-export interface ReplicaTimersParts {
+export interface ReplicaTimersDeps {
   readonly clock: Pick<Clock, 'now' | 'monotonic' | 'after' | 'every'>;
   readonly tickMs: number;
   readonly core: { readonly idleTicks: number };
@@ -40,7 +40,7 @@ const STAY_AWAKE_MS = 1000;
 const TURNS_PER_MS_MAX = 1;
 
 export class ReplicaTimers {
-  readonly #parts: ReplicaTimersParts;
+  readonly #deps: ReplicaTimersDeps;
   #state: 'stopped' | 'awake' | 'asleep' = 'stopped';
   #ticker: Timer | null = null;
   #poller: Timer | null = null;
@@ -57,8 +57,8 @@ export class ReplicaTimers {
   #wallOffsetMs = 0;
   #turnsSincePoll = 0;
 
-  constructor(parts: ReplicaTimersParts) {
-    this.#parts = parts;
+  constructor(deps: ReplicaTimersDeps) {
+    this.#deps = deps;
   }
 
   get stopped(): boolean {
@@ -80,7 +80,7 @@ export class ReplicaTimers {
 
   /** Call when the role, the membership or a link has changed. Takes effect at `endTurn`. */
   stayAwake(): void {
-    this.#awakeUntil = this.#parts.clock.monotonic() + STAY_AWAKE_MS;
+    this.#awakeUntil = this.#deps.clock.monotonic() + STAY_AWAKE_MS;
   }
 
   /** Delivers the ticks that have passed. Call before the core gets input; a turn must follow. */
@@ -92,14 +92,14 @@ export class ReplicaTimers {
   endTurn(): void {
     this.#turnsSincePoll++;
     if (!this.asleep) return;
-    const now = this.#parts.clock.monotonic();
+    const now = this.#deps.clock.monotonic();
     this.#isWaking ||= !this.#maySleep(now, SLEEP_POLL_MS_MIN);
     this.#setAlarm(now);
   }
 
   #maySleep(now: number, pollMs: number): boolean {
     const isBusy = this.#turnsSincePoll > TURNS_PER_MS_MAX * pollMs;
-    return !isBusy && now >= this.#awakeUntil && this.#parts.isQuiet(now);
+    return !isBusy && now >= this.#awakeUntil && this.#deps.isQuiet(now);
   }
 
   #enterState(state: 'stopped' | 'awake' | 'asleep'): void {
@@ -112,15 +112,15 @@ export class ReplicaTimers {
 
   #poll(now: number, elapsedMs: number): void {
     this.#polledAt = now;
-    this.#wallOffsetMs = this.#parts.clock.now() - now;
+    this.#wallOffsetMs = this.#deps.clock.now() - now;
     this.#turnsSincePoll = 0;
-    this.#parts.poll(elapsedMs);
+    this.#deps.poll(elapsedMs);
   }
 
   // While awake: ticks and polls at fixed intervals.
 
   #startIntervals(): void {
-    const { clock, tickMs, announceSleep } = this.#parts;
+    const { clock, tickMs, announceSleep } = this.#deps;
     this.#enterState('awake');
     // The liveness thread must see a few regular ticks before it judges their rate.
     announceSleep(3 * tickMs);
@@ -130,12 +130,12 @@ export class ReplicaTimers {
   }
 
   #startTicker(): void {
-    const { clock, tickMs, tick } = this.#parts;
+    const { clock, tickMs, tick } = this.#deps;
     this.#ticker ??= clock.every(tickMs, () => tick(1));
   }
 
   #pollAwake(): void {
-    const { clock, core, tickMs, tick } = this.#parts;
+    const { clock, core, tickMs, tick } = this.#deps;
     // A leader without peers has no deadlines, so it batches its ticks even while it is busy.
     if (core.idleTicks === Number.POSITIVE_INFINITY && tickMs < POLL_MS) {
       this.#ticker?.cancel();
@@ -157,7 +157,7 @@ export class ReplicaTimers {
   // While asleep: a single alarm for the next deadline.
 
   #setAlarm(now: number): void {
-    const { clock, core, tickMs, announceSleep } = this.#parts;
+    const { clock, core, tickMs, announceSleep } = this.#deps;
     const untilPoll = Math.round((this.#polledAt + SLEEP_POLL_MS_MAX - this.#tickedAt) / tickMs);
     const ticks = this.#isWaking ? 1 : Math.max(1, Math.min(core.idleTicks, untilPoll));
     if (ticks === this.#alarmTicks) return;
@@ -171,11 +171,11 @@ export class ReplicaTimers {
   readonly #onAlarm = (): void => {
     // Timers can fire slightly early.
     this.#deliverElapsedTicks(this.#alarmTicks);
-    this.#parts.flush();
+    this.#deps.flush();
   };
 
   #deliverElapsedTicks(ticksMin: number): void {
-    const { clock, tickMs, tick } = this.#parts;
+    const { clock, tickMs, tick } = this.#deps;
     const now = clock.monotonic();
     const passed = Math.max(ticksMin, Math.floor((now - this.#tickedAt) / tickMs));
     if (passed === 0) return;

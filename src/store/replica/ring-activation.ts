@@ -5,7 +5,7 @@ import { FLOOR_LEVEL } from '../../base/feature-levels.js';
 import { DiskError } from '../../platform/files/disk-fault.js';
 import type { GroupContext } from './group-context.js';
 
-export interface RingActivationParts
+export interface RingActivationDeps
   extends Pick<GroupContext, 'store' | 'machine' | 'clock' | 'logger' | 'fatal'> {
   readonly ringBytes: number;
   /** False if a file of this size would make disk space low. */
@@ -15,16 +15,16 @@ export interface RingActivationParts
 const RETRY_MS = 10 * 60_000;
 
 export class RingActivation {
-  readonly #parts: RingActivationParts;
+  readonly #deps: RingActivationDeps;
   /** Monotonic ms; Infinity during an attempt. */
   #nextAttemptAt = Number.NEGATIVE_INFINITY;
 
-  constructor(parts: RingActivationParts) {
-    this.#parts = parts;
+  constructor(deps: RingActivationDeps) {
+    this.#deps = deps;
   }
 
   poll(now: number): void {
-    const { store, machine, ringBytes, canSpare, fatal } = this.#parts;
+    const { store, machine, ringBytes, canSpare, fatal } = this.#deps;
     if (store.hasRing || store.fsync !== 'every' || now < this.#nextAttemptAt) return;
     // Until older data has risen to the floor, the program that wrote it must be able to start.
     if (machine.level < FLOOR_LEVEL || !canSpare(ringBytes)) return;
@@ -33,7 +33,7 @@ export class RingActivation {
   }
 
   async #activate(): Promise<void> {
-    const { store, ringBytes, clock, logger } = this.#parts;
+    const { store, ringBytes, clock, logger } = this.#deps;
     try {
       await store.createRing(ringBytes);
       this.#nextAttemptAt = clock.monotonic();

@@ -5,7 +5,7 @@
 
 import type { ClockLag } from '../base/clock-lag.js';
 
-export interface SavedClockLagParts {
+export interface SavedClockLagDeps {
   /** The value that the last run saved. */
   readonly stored: ClockLag;
   readonly clusterTime: () => number;
@@ -22,13 +22,13 @@ const RESOLUTION_MS = 1000;
 const DECREASE_MS_MIN = 10_000;
 
 export class SavedClockLag {
-  readonly #parts: SavedClockLagParts;
+  readonly #deps: SavedClockLagDeps;
   #lag: ClockLag;
   #isSaving = false;
 
-  constructor(parts: SavedClockLagParts) {
-    this.#parts = parts;
-    this.#lag = parts.stored;
+  constructor(deps: SavedClockLagDeps) {
+    this.#deps = deps;
+    this.#lag = deps.stored;
   }
 
   /** The value that is on disk or is being saved. */
@@ -42,10 +42,10 @@ export class SavedClockLag {
     const savedMs = this.#lag.ms;
     const isSmallDecrease = ms > 0 && ms < savedMs && savedMs - ms < DECREASE_MS_MIN;
     if (ms === savedMs || isSmallDecrease || this.#isSaving) return;
-    this.#lag = { ms, measuredAt: this.#parts.clusterTime() };
+    this.#lag = { ms, measuredAt: this.#deps.clusterTime() };
     this.#isSaving = true;
-    this.#parts.save(this.#lag).then(() => {
+    this.#deps.save(this.#lag).then(() => {
       this.#isSaving = false;
-    }, this.#parts.fatal);
+    }, this.#deps.fatal);
   }
 }

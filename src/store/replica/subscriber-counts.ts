@@ -17,7 +17,7 @@ import type { RaftCore } from '../raft/core.js';
 import { allMembers } from '../raft/membership.js';
 import type { OwnSubscribers, RemoteSubscribers } from './group.js';
 
-export interface SubscriberCountsParts {
+export interface SubscriberCountsDeps {
   readonly core: Pick<RaftCore<LoggedRecord>, 'id' | 'membership'>;
   readonly links: Pick<PeerLinks, 'isUp' | 'isSending' | 'sendFrame'>;
   /** Asks for a call of `flush`. */
@@ -44,18 +44,18 @@ export class SubscriberCounts implements RemoteSubscribers {
   ownWaitedKeys: () => Iterable<string> = () => [];
   onChange: RemoteSubscribers['onChange'] = () => {};
   hasWaitedKeys = false;
-  readonly #parts: SubscriberCountsParts;
+  readonly #deps: SubscriberCountsDeps;
   readonly #countsByMember = new Map<string, MemberCounts>();
   #unsentChanges: SubscriberCount[] = [];
   /** The counts still to be sent to each newly connected member. */
   readonly #initialSyncs = new Map<string, Iterator<SubscriberCount>>();
 
-  constructor(parts: SubscriberCountsParts) {
-    this.#parts = parts;
+  constructor(deps: SubscriberCountsDeps) {
+    this.#deps = deps;
   }
 
   changed(kind: CountKind, name: string, count: number): void {
-    if (this.#unsentChanges.length === 0) this.#parts.schedule();
+    if (this.#unsentChanges.length === 0) this.#deps.schedule();
     this.#unsentChanges.push({ kind, name, count });
   }
 
@@ -111,9 +111,9 @@ export class SubscriberCounts implements RemoteSubscribers {
   }
 
   onLinkUp(to: string): void {
-    this.#parts.links.sendFrame(to, encodeSubscribers({ fresh: true, counts: [] }));
+    this.#deps.links.sendFrame(to, encodeSubscribers({ fresh: true, counts: [] }));
     this.#initialSyncs.set(to, this.#localCounts());
-    this.#parts.schedule();
+    this.#deps.schedule();
   }
 
   /** Subscribers on an unreachable member are not counted. */
@@ -136,7 +136,7 @@ export class SubscriberCounts implements RemoteSubscribers {
   #sendChanges(): void {
     const changes = this.#unsentChanges;
     this.#unsentChanges = [];
-    const { core, links } = this.#parts;
+    const { core, links } = this.#deps;
     const members = allMembers(core.membership).filter((id) => id !== core.id && links.isUp(id));
     if (members.length === 0) return;
     for (let at = 0; at < changes.length; at += NAMES_PER_FRAME) {
@@ -146,13 +146,13 @@ export class SubscriberCounts implements RemoteSubscribers {
   }
 
   #send(to: string, counts: readonly SubscriberCount[]): void {
-    const { links } = this.#parts;
+    const { links } = this.#deps;
     if (counts.length > 0) links.sendFrame(to, encodeSubscribers({ fresh: false, counts }));
   }
 
   /** One frame for each member at a time: there may be a million names. */
   #continueInitialSyncs(): void {
-    const { links, schedule } = this.#parts;
+    const { links, schedule } = this.#deps;
     for (const [id, left] of this.#initialSyncs) {
       if (links.isSending(id)) continue;
       const counts: SubscriberCount[] = [];

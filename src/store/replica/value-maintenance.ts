@@ -5,21 +5,21 @@ import { pause } from '../../platform/time/deadline.js';
 import type { ExternalValues } from '../keyspace/external-values.js';
 import type { DiskSpace } from '../storage/disk-space.js';
 import type { ValueFile } from '../storage/value-file.js';
-import type { GroupHealth } from '../supervision/health/group-health.js';
 import { DrainWatch } from './drain-watch.js';
 import type { GroupContext } from './group-context.js';
 import type { ReloadBackoff } from './reload-backoff.js';
 import type { Integrity } from './snapshots/integrity.js';
+import type { SnapshotLoader } from './snapshots/snapshot-loader.js';
 import type { Applier } from './writes/applier.js';
 
-export interface ValueMaintenanceParts extends GroupContext {
+export interface ValueMaintenanceDeps
+  extends Pick<GroupContext, 'machine' | 'store' | 'clock' | 'logger' | 'fatal'> {
   readonly file: ValueFile;
   readonly space: Pick<DiskSpace, 'spareBytes'>;
   readonly integrity: Pick<Integrity, 'quarantined' | 'replaceData'>;
   readonly applier: Pick<Applier, 'isBlocked'>;
-  readonly health: GroupHealth;
-  /** True while a snapshot from another member is being received, loaded or installed. */
-  readonly isReceiving: () => boolean;
+  /** True if the other voters could sustain a leader without this node. */
+  readonly othersCanLead: () => boolean;
   /** Restarts the member within the process, from its own snapshot and log. */
   readonly reload: (reason: string) => void;
   readonly reloadBackoff: ReloadBackoff;
@@ -36,7 +36,7 @@ const LOW_DISK_FACTOR = 2;
 const SETTLE_MS = 2000;
 
 export class ValueMaintenance {
-  readonly #parts: ValueMaintenanceParts;
+  readonly #deps: ValueMaintenanceDeps;
   readonly #values: ExternalValues;
   readonly #drain: DrainWatch;
   #isWorking = false;
@@ -46,22 +46,23 @@ export class ValueMaintenance {
   #failedAt: number | null = null;
   #hadDropped = false;
 
-  constructor(parts: ValueMaintenanceParts) {
-    this.#parts = parts;
-    this.#drain = new DrainWatch(parts.clock);
-    this.#values = parts.machine.keyspace.externalValues;
+  constructor(deps: ValueMaintenanceDeps) {
+    this.#deps = deps;
+    this.#drain = new DrainWatch(deps.clock);
+    this.#values = deps.machine.keyspace.externalValues;
   }
 
   get fileBytes(): number {
-    return this.#parts.file.bytes;
+    return this.#deps.file.bytes;
   }
 
-  poll(): void {
+  /** Recovery waits while `loader` has another member's snapshot on its way. */
+  poll(loader: Pick<SnapshotLoader, 'isBusy'>): void {
     this.#trackFailures();
-    this.#trackDropped();
+    this.#trackDropped(loader);
     this.#values.trimSlabs();
     if (this.#isWorking || !(this.#values.spill(SPILL_STEP_BYTES) || this.#shouldShrink)) return;
-    this.#work().catch(this.#parts.fatal);
+    this.#work().catch(this.#deps.fatal);
   }
 
   /**
@@ -69,7 +70,7 @@ export class ValueMaintenance {
    * are dropped to make room for the snapshot that replaces it.
    */
   requestSnapshot(): void {
-    const { integrity, machine } = this.#parts;
+    const { integrity, machine } = this.#deps;
     integrity.replaceData('a write needs a mail body that was dropped', machine.appliedIndex + 1);
     machine.keyspace.dropExternalValues();
   }
@@ -79,7 +80,7 @@ export class ValueMaintenance {
   }
 
   async #work(): Promise<void> {
-    const { clock, file } = this.#parts;
+    const { clock, file } = this.#deps;
     this.#isWorking = true;
     for (;;) {
       await pause(clock, REST_MS);
@@ -92,7 +93,7 @@ export class ValueMaintenance {
   }
 
   get #shouldShrink(): boolean {
-    const { file, space, clock } = this.#parts;
+    const { file, space, clock } = this.#deps;
     const isLow = space.spareBytes < LOW_DISK_FACTOR * file.bytes;
     const slack = (isLow ? LOW_DISK_SLACK_FACTOR : SLACK_FACTOR) * file.usedBytes;
     const hasSlack = file.bytes > file.usedBytes + slack;
@@ -101,7 +102,7 @@ export class ValueMaintenance {
   }
 
   #trackFailures(): void {
-    const { clock, logger, file } = this.#parts;
+    const { clock, logger, file } = this.#deps;
     if (this.#values.isFailing) {
       if (this.#failedAt === null) {
         logger.warn('Cannot write to the value file; keeping mail bodies in memory', {
@@ -115,8 +116,8 @@ export class ValueMaintenance {
     }
   }
 
-  #trackDropped(): void {
-    const { logger, isReceiving, reloadBackoff } = this.#parts;
+  #trackDropped(loader: Pick<SnapshotLoader, 'isBusy'>): void {
+    const { logger, reloadBackoff } = this.#deps;
     const hasDropped = this.#values.dropped > 0;
     if (hasDropped && !this.#hadDropped) {
       reloadBackoff.noteFailure();
@@ -127,26 +128,25 @@ export class ValueMaintenance {
       logger.info('This node holds the whole mail queue again');
     }
     this.#hadDropped = hasDropped;
-    if (!hasDropped || this.#failedAt !== null || isReceiving()) return;
+    if (!hasDropped || this.#failedAt !== null || loader.isBusy) return;
     if (!reloadBackoff.isWaiting) this.#recoverDropped();
   }
 
   /** The member's own files are preferred. Another member's snapshot helps if the queue shrank. */
   #recoverDropped(): void {
-    const { space, file, store, machine, integrity, health, reload } = this.#parts;
+    const { space, file, store, machine, integrity, othersCanLead, reload } = this.#deps;
     const { totalBytes, externalBytes } = machine.keyspace;
-    if (this.#parts.applier.isBlocked) {
+    if (this.#deps.applier.isBlocked) {
       // There may be no leader, or its snapshot may not fit.
-      this.#parts.reloadBackoff.failedIndex = 0;
+      this.#deps.reloadBackoff.failedIndex = 0;
       reload('retrying a write that needs a dropped mail body');
       return;
     }
     if (integrity.quarantined) return;
-    const othersCanLead = health.isQuorum(health.votersWithout(0));
     const storedBytes = (store.snapshot?.bytes ?? 0) + store.logBytes;
     if (space.spareBytes + file.bytes > Math.max(storedBytes, externalBytes)) {
       reload('the disk has room for the mail queue again');
-    } else if (space.spareBytes > totalBytes + externalBytes && othersCanLead) {
+    } else if (space.spareBytes > totalBytes + externalBytes && othersCanLead()) {
       integrity.replaceData('mail bodies did not fit on the disk', machine.appliedIndex);
     }
   }

@@ -14,7 +14,7 @@ import { majority } from '../raft/quorum.js';
 import type { ClusterTime } from './cluster-time.js';
 import type { SavedClockLag } from './saved-clock-lag.js';
 
-export interface VoterClocksParts {
+export interface VoterClocksDeps {
   readonly core: Pick<RaftCore<LoggedRecord>, 'id' | 'role' | 'term' | 'leader' | 'membership'>;
   readonly links: Pick<PeerLinks, 'isUp' | 'sendFrame'>;
   readonly clock: Pick<Clock, 'now' | 'monotonic' | 'slept'>;
@@ -52,7 +52,7 @@ const FAULTY_CLOCK_MS = 1000;
 const WARN_SKEW_MS = 1000;
 
 export class VoterClocks {
-  readonly #parts: VoterClocksParts;
+  readonly #deps: VoterClocksDeps;
   readonly #peerOffsets = new Map<string, OffsetSample>();
   /** When the next probe is due, in monotonic ms. */
   #probeAt = 0;
@@ -67,9 +67,9 @@ export class VoterClocks {
   /** The last value of Clock.slept(). */
   #suspendedMs: number;
 
-  constructor(parts: VoterClocksParts) {
-    this.#parts = parts;
-    const { clock } = parts;
+  constructor(deps: VoterClocksDeps) {
+    this.#deps = deps;
+    const { clock } = deps;
     this.#wallOffsetMs = clock.now() - clock.monotonic();
     this.#suspendedMs = clock.slept?.() ?? 0;
   }
@@ -79,12 +79,12 @@ export class VoterClocks {
    * expire their keys early.
    */
   get awaited(): boolean {
-    return this.#canProbeQuorum && !this.#parts.time.isCurrent;
+    return this.#canProbeQuorum && !this.#deps.time.isCurrent;
   }
 
   /** The network round trip to the nearest quorum of connected voters; 0 if it is unknown. */
   get quorumTripMs(): number {
-    const { core, links } = this.#parts;
+    const { core, links } = this.#deps;
     const { voters } = core.membership;
     const trips = voters.flatMap((id) => {
       if (id === core.id) return 0;
@@ -96,7 +96,7 @@ export class VoterClocks {
 
   /** To be called often, and when the role or the leader has changed. */
   poll(): void {
-    const { core, clock } = this.#parts;
+    const { core, clock } = this.#deps;
     this.#detectSuspend();
     const now = clock.monotonic();
     if (now >= this.#probeAt || core.leader !== this.#leaderAtLastProbe) {
@@ -109,7 +109,7 @@ export class VoterClocks {
 
   /** Advances cluster time after a system suspend, but not after the clock was merely set. */
   #detectSuspend(): void {
-    const { clock, time } = this.#parts;
+    const { clock, time } = this.#deps;
     const ahead = clock.now() - clock.monotonic();
     const step = ahead - this.#wallOffsetMs;
     this.#wallOffsetMs = ahead;
@@ -121,13 +121,13 @@ export class VoterClocks {
   }
 
   ask(id: string): void {
-    const { core, links, clock } = this.#parts;
-    if (id === core.id || !this.#parts.links.isUp(id)) return;
+    const { core, links, clock } = this.#deps;
+    if (id === core.id || !this.#deps.links.isUp(id)) return;
     links.sendFrame(id, encodeClockProbe(Math.round(clock.monotonic() * 1000)));
   }
 
   onQuestion(from: string, askedAt: number): void {
-    const { core, links, clock, time, savedLag } = this.#parts;
+    const { core, links, clock, time, savedLag } = this.#deps;
     if (!links.isUp(from)) return;
     // Report only an established time: the peer adopts it, and keeps it if it becomes the leader.
     const leads = core.role === 'leader' && time.isCurrent;
@@ -137,12 +137,12 @@ export class VoterClocks {
   }
 
   onAnswer(from: string, { askedAt, clock, time, goal, lag }: ClockAnswer): void {
-    const { core } = this.#parts;
-    const now = this.#parts.clock.monotonic();
+    const { core } = this.#deps;
+    const now = this.#deps.clock.monotonic();
     const tripMs = Math.max(0, now - askedAt / 1000);
     if (tripMs > TRIP_MS_MAX) return;
-    this.#parts.time.noteLag(lag);
-    if (from === core.leader && time >= 0) this.#parts.time.syncWithLeader(time, goal, tripMs);
+    this.#deps.time.noteLag(lag);
+    if (from === core.leader && time >= 0) this.#deps.time.syncWithLeader(time, goal, tripMs);
     const offsetMs = clock + tripMs / 2 - now;
     const known = this.#peerOffsets.get(from);
     // Prefer the sample with the shorter round trip, unless the peer's clock has stepped.
@@ -157,9 +157,9 @@ export class VoterClocks {
   }
 
   #updateClusterTime(): void {
-    const { core, time, savedLag, machine } = this.#parts;
+    const { core, time, savedLag, machine } = this.#deps;
     const { voters } = core.membership;
-    const able = voters.filter((id) => id === core.id || this.#parts.links.isUp(id));
+    const able = voters.filter((id) => id === core.id || this.#deps.links.isUp(id));
     this.#canProbeQuorum = able.length >= majority(voters.length);
     if (core.role === 'leader') {
       if (!time.isCurrent) this.#initializeTime(able);
@@ -179,7 +179,7 @@ export class VoterClocks {
   }
 
   #initializeTime(able: readonly string[]): void {
-    const { core, time, clock } = this.#parts;
+    const { core, time, clock } = this.#deps;
     const now = clock.monotonic();
     this.#leaderSince ??= now;
     const isComplete = able.every((id) => id === core.id || this.#peerOffsets.has(id));
@@ -201,7 +201,7 @@ export class VoterClocks {
    * settle a disagreement, and after that the known clocks decide among themselves.
    */
   #beginNewLog(waitedMs: number): void {
-    const { core, time, clock } = this.#parts;
+    const { core, time, clock } = this.#deps;
     const own = clock.now() - clock.monotonic();
     const known = this.#knownClocks(own);
     const { voters } = core.membership;
@@ -217,7 +217,7 @@ export class VoterClocks {
    * median.
    */
   #medianOffsetMs(least = Number.NEGATIVE_INFINITY): number | null {
-    const { core, clock } = this.#parts;
+    const { core, clock } = this.#deps;
     const { voters } = core.membership;
     const own = clock.now() - clock.monotonic();
     const known = this.#knownClocks(own);
@@ -231,7 +231,7 @@ export class VoterClocks {
 
   /** The voters' clock offsets from the local monotonic clock, in descending order. */
   #knownClocks(own: number): readonly number[] {
-    const { core } = this.#parts;
+    const { core } = this.#deps;
     return core.membership.voters
       .flatMap((id) => (id === core.id ? own : (this.#peerOffsets.get(id)?.offsetMs ?? [])))
       .sort((a, b) => b - a);
@@ -242,14 +242,14 @@ export class VoterClocks {
    * 0 if the number of voters is odd and all their clocks are known.
    */
   #quorumSpreadMs(): number {
-    const { core, clock } = this.#parts;
+    const { core, clock } = this.#deps;
     const clocks = this.#knownClocks(clock.now() - clock.monotonic());
     const quorum = majority(core.membership.voters.length);
     return clocks.length < quorum ? 0 : clocks.at(-quorum)! - clocks[quorum - 1]!;
   }
 
   #logDisagreement(spread: number): void {
-    const { logger } = this.#parts;
+    const { logger } = this.#deps;
     const isDisputed = spread >= (this.#clocksDisagree ? WARN_SKEW_MS / 2 : WARN_SKEW_MS);
     if (isDisputed === this.#clocksDisagree) return;
     this.#clocksDisagree = isDisputed;
@@ -263,7 +263,7 @@ export class VoterClocks {
   }
 
   #logSkew(clocksAheadMs: number): void {
-    const { core, logger } = this.#parts;
+    const { core, logger } = this.#deps;
     const isSkewed = core.role === 'leader' && Math.abs(clocksAheadMs) >= WARN_SKEW_MS;
     if (isSkewed === this.#isSkewed) return;
     this.#isSkewed = isSkewed;

@@ -41,14 +41,14 @@ const DAMAGES = {
 beforeAll(async () => {
   const { out: recipient } = await cli(['backup', 'keygen', env.HELIOS_BACKUP_IDENTITY_FILE]);
   const group = await NodeGroup.start(1);
-  const { client, parts } = group.nodes[0]!;
+  const { client, components } = group.nodes[0]!;
   const write = async (): Promise<void> => {
     await client.set(`key-${written.length}`, '1');
-    written.push(parts.machine.appliedIndex);
+    written.push(components.machine.appliedIndex);
   };
   for (const number of [0, 1, 2]) {
     await write();
-    const copy = await parts.copies.begin();
+    const copy = await components.copies.begin();
     let backup = await writeBackup(new Directory(systemDisk, join(root, 'intact')), copy, {
       now: () => Date.now() + number * 1_000,
       random: (length) => Buffer.alloc(length, number),
@@ -57,7 +57,7 @@ beforeAll(async () => {
     for (let segment = 0; segment < 2; segment++) {
       await write();
       await write();
-      const log = parts.copies.follow(backup.last.index);
+      const log = components.copies.follow(backup.last.index);
       backup = await archiveLog(backup, log).finally(() => log.close());
     }
   }

@@ -46,9 +46,9 @@ it('does not count a partitioned voter, whichever node is asked', async () => {
   });
 
   // The other follower reaches both, but the leader does not reach node-3.
-  const follower = nodes.node(1).parts.core.role === 'leader' ? 2 : 1;
+  const follower = nodes.node(1).components.core.role === 'leader' ? 2 : 1;
   nodes.partition([1, 2], [follower, 3]);
-  await eventually('the link is up', () => nodes.node(follower).parts.links.isUp('node-3'));
+  await eventually('the link is up', () => nodes.node(follower).components.links.isUp('node-3'));
   const [, api] = /HTTP API {"address":"(.*?)"/.exec(nodes.node(follower).log.lines.join())!;
   const { cluster } = (await (await fetch(`http://${api}/v1/overview`)).json()) as Overview;
   expect(cluster.health).not.toBe('healthy');
@@ -60,7 +60,7 @@ it('does not count a partitioned voter, whichever node is asked', async () => {
     1,
     /2 of 3 voters.*node-3: is connected, but does not respond/,
   );
-  const leader = nodes.node(nodes.node(1).parts.core.role === 'leader' ? 1 : 2);
+  const leader = nodes.node(nodes.node(1).components.core.role === 'leader' ? 1 : 2);
   const [, leaderApi] = /HTTP API {"address":"(.*?)"/.exec(leader.log.lines.join())!;
   const metrics = await (await fetch(`http://${leaderApi}/metrics`)).text();
   expect(metrics).toMatch(/^helios_raft_voters_connected 2$/m);

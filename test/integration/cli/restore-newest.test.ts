@@ -45,18 +45,18 @@ async function backUpWith(
   key: string,
   place: BackupTarget = new Directory(systemDisk, from),
 ): Promise<GrowingBackup> {
-  const { client, parts } = group.nodes[0]!;
+  const { client, components } = group.nodes[0]!;
   await client.set(key, '1');
-  const copy = await parts.copies.begin();
+  const copy = await components.copies.begin();
   return writeBackup(place, copy, { now: Date.now, random: randomBytes }).finally(() =>
     copy.close(),
   );
 }
 
 async function extendWith(key: string, backup: GrowingBackup): Promise<GrowingBackup> {
-  const { client, parts } = group.nodes[0]!;
+  const { client, components } = group.nodes[0]!;
   await client.set(key, '1');
-  const log = parts.copies.follow(backup.last.index);
+  const log = components.copies.follow(backup.last.index);
   return archiveLog(backup, log).finally(() => log.close());
 }
 
@@ -88,7 +88,7 @@ it('log reports a gap, unless a newer backup has the missing entries', async () 
   const log = (key: string) => cli(['log', key, `--from=${from}`]);
   const older = await backUpWith('a');
   const withB = await extendWith('b', older);
-  const copy = await group.nodes[0]!.parts.copies.begin();
+  const copy = await group.nodes[0]!.components.copies.begin();
   const place = new Directory(systemDisk, from);
   const newer = await writeBackup(place, copy, { now: Date.now, random: randomBytes });
   copy.close();

@@ -77,9 +77,9 @@ beforeAll(async () => {
     ],
   );
   await eventually('all are healthy', () =>
-    group.nodes.every(({ parts }) => parts.health.own === 0),
+    group.nodes.every(({ components }) => components.supervisor.health.own === 0),
   );
-  leader = group.nodes.find(({ parts }) => parts.core.role === 'leader')!;
+  leader = group.nodes.find(({ components }) => components.core.role === 'leader')!;
   [member, other] = group.nodes.filter((node) => node !== leader) as [TestNode, TestNode];
   localReader = member.client.duplicate();
   await localReader.readonly();
@@ -143,11 +143,11 @@ async function checkOperatorViews(name: MemberCondition, holds: (what: string) =
 }
 
 async function checkDecisions(holds: (what: string) => boolean) {
-  const { core, changes } = leader.parts;
-  const { lostMs, standing } = changes.facts(member.id);
+  const { core, supervisor } = leader.components;
+  const { lostMs, fitness } = supervisor.changes.facts(member.id);
   expect(lostMs === null, 'no spare replaces it').toBe(holds('acks'));
-  expect(standing.mayLead).toBe(holds('leads'));
-  const removal = planRemove(core.membership, changes.facts, other.id);
+  expect(fitness.mayLead).toBe(holds('leads'));
+  const removal = planRemove(core.membership, supervisor.changes.facts, other.id);
   expect(typeof removal !== 'string', 'the other follower may go').toBe(holds('dependable'));
 
   const lines = (await leader.client.call('RAFT.LISTPEERS')) as string[];
@@ -160,21 +160,25 @@ async function checkDecisions(holds: (what: string) => boolean) {
 
 /** A restart ends a withdrawal at once, so that no row inherits it from the previous one. */
 async function restore(): Promise<void> {
-  const { health } = member.parts;
+  const { health } = member.components.supervisor;
   health.declare(conditionSet(CONDITIONS), false);
   health.declare(CONDITION.loading, true);
-  for (const { parts } of group.nodes) {
-    await until(() => parts.health.standingOf(member.id).conditions === CONDITION.loading);
-    parts.health.poll(parts.clock.monotonic());
+  for (const { components } of group.nodes) {
+    await until(
+      () => components.supervisor.health.fitnessOf(member.id).conditions === CONDITION.loading,
+    );
+    components.supervisor.health.poll(components.clock.monotonic());
   }
   health.declare(CONDITION.loading, false);
-  await until(() => group.nodes.every(({ parts }) => !parts.health.isWithdrawn(member.id)));
+  await until(() =>
+    group.nodes.every(({ components }) => !components.supervisor.health.isWithdrawn(member.id)),
+  );
 }
 
 it.each(CONDITIONS)('all views and decisions agree about a follower that is %s', async (name) => {
   const holds = (what: string): boolean => EXPECTED[name][1].split(' ').includes(what);
   await restore();
-  member.parts.health.declare(CONDITION[name], true);
+  member.components.supervisor.health.declare(CONDITION[name], true);
   // Outlasts the hysteresis, which would hide a wrong withdrawal.
   await sleep(1200);
   await eventually('they agree', async () => {

@@ -25,7 +25,7 @@ async function startShard(replicas: number): Promise<PartitionedNodes> {
 }
 
 function addressOf(nodes: PartitionedNodes, number = 1): string {
-  return nodes.node(number).parts.respAddress;
+  return nodes.node(number).components.respAddress;
 }
 
 function run(nodes: PartitionedNodes, number: number, line: string): Promise<CliOutput> {
@@ -162,7 +162,7 @@ it('gossip that is in flight while a shard leaves does not bring it back', async
   onTestFinished(() => news.mockRestore());
   const shardsOf = (nodes: PartitionedNodes) =>
     eventually('the shard gossips', () => {
-      const { slots } = nodes.node(1).parts.machine;
+      const { slots } = nodes.node(1).components.machine;
       return (news.mock.contexts as Shards[]).find((shards) => shards.slots === slots) ?? null;
     });
   const [source, target] = await startJoined();

@@ -142,7 +142,7 @@ export class AbandonedWritesRun extends BaseRun {
     await worker.call('RPUSH jobs old');
     this.#isolate(leader);
     await worker.send(pop);
-    const { proposals } = leader.active!.parts!.writes;
+    const { proposals } = leader.active!.components!.writes;
     await until(this.#context, 'no pop is in flight', () => Number.isFinite(proposals.oldestSent));
     return worker;
   }
@@ -187,7 +187,7 @@ export class AbandonedWritesRun extends BaseRun {
   async #recover(keepsCut?: (path: string) => boolean): Promise<void> {
     this.net.heal(keepsCut);
     const follows = (host: SimHost): boolean =>
-      isServing(host) && host.active!.parts!.core.leader === this.#leader?.id;
+      isServing(host) && host.active!.components!.core.leader === this.#leader?.id;
     await until(this.#context, 'the members do not serve', () => this.#hosts.every(follows));
     await this.#sleep(AFTERMATH_MS);
   }
@@ -217,5 +217,5 @@ export class AbandonedWritesRun extends BaseRun {
 }
 
 function leads({ active }: SimHost): boolean {
-  return active?.parts?.core.membershipSettled === true;
+  return active?.components?.core.membershipSettled === true;
 }

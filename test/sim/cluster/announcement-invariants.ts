@@ -18,7 +18,7 @@ export class AnnouncementInvariants {
   }
 
   watch(process: SimProcess, durable: DurableLog): void {
-    const { links } = process.parts!;
+    const { links } = process.components!;
     const send = links.send.bind(links);
     links.send = (message) => {
       // A process that has lost power in this event sends nothing.
@@ -43,11 +43,12 @@ export class AnnouncementInvariants {
 }
 
 function violationOf(
-  { host, parts }: SimProcess,
+  { host, components }: SimProcess,
   durable: DurableLog,
   message: Announcement,
 ): string {
-  const { core, store, leaseReads } = parts!;
+  const { core, store, readPath } = components!;
+  const { leaseReads } = readPath;
   const { voters, roster } = core.membership;
   const synced = Math.max(durable.last, store.snapshot?.index ?? 0);
   if (message.index > synced && !host.damageUnread) return `with only ${synced} on its disk`;

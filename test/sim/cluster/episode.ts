@@ -44,7 +44,7 @@ export function partitionHosts(
 }
 
 export function isServing({ active }: SimHost): boolean {
-  return active?.ready === true && !active.parts!.lag.unsure && !active.parts!.lag.behind;
+  return active?.ready === true && !active.components!.lag.unsure && !active.components!.lag.behind;
 }
 
 export function expect(holds: boolean, failureMessage: string): void {

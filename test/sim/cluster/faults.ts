@@ -32,7 +32,7 @@ const INJECTORS: { readonly [F in Fault]: Injector } = {
   },
   crashAtAdmission: (simulation) => {
     const hosts = simulation.hosts.filter(
-      ({ active }) => active?.parts?.core.admission === 'joining',
+      ({ active }) => active?.components?.core.admission === 'joining',
     );
     for (const { disk } of hosts) {
       disk.faultState.operationsUntilCrash = 1 + simulation.rng.below(60);
@@ -498,7 +498,7 @@ function clogReset(simulation: Simulation, host: SimHost): boolean {
 
 /** One member has an extra key in memory that no client reads, so its replies stay correct. */
 function corruptMemory(simulation: Simulation, host: SimHost): boolean {
-  const machine = host.active?.parts?.machine;
+  const machine = host.active?.components?.machine;
   if (machine === undefined || machine.appliedIndex === 0 || !host.admitted) return false;
   const whole = simulation.hosts.every((each) => !each.corrupt && each.running);
   if (!whole || !simulation.mayDamage(host)) return false;
@@ -517,7 +517,7 @@ function misroute(simulation: Simulation): boolean {
   if (foreign === undefined || host === undefined) return false;
   // A node that was never a member cannot know which cluster it belongs to.
   const isMember = ({ process }: SimHost): boolean => {
-    return process === null || process.parts?.core.admission === 'admitted';
+    return process === null || process.components?.core.admission === 'admitted';
   };
   if (!hosts.every((each) => each.admitted && isMember(each))) return false;
   if (!foreignHosts.every(isMember)) return false;
@@ -542,7 +542,7 @@ export function readmitLater(simulation: Simulation, host: SimHost): void {
   if (!hosts.includes(host)) return;
   simulation.later(READMIT_MS, () => {
     const row = rosterMember(simulation.membership.roster, host.id);
-    const key = host.active?.parts?.net.key;
+    const key = host.active?.components?.net.key;
     if (row === null || row.key === key) return;
     // While the host is down, an impostor may answer at its address.
     if (key === undefined) {
@@ -572,7 +572,7 @@ function impersonate(simulation: Simulation, host: SimHost): boolean {
   net.misroute(host.address, RAFT_PORT, IMPOSTOR_ADDRESS);
   impostor.start();
   simulation.later(rng.below(8 * options.electionMs), () => {
-    const index = impostor.active?.parts?.core.lastIndex ?? 0;
+    const index = impostor.active?.components?.core.lastIndex ?? 0;
     if (index > 0) simulation.fail(`an impostor of ${host.id} has the log up to ${index}`);
     impostor.crash(false);
     net.misroute(host.address, RAFT_PORT, null);

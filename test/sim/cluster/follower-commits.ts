@@ -2,7 +2,7 @@
 // before its leader (src/store/raft/announcements.ts). The episodes drop chosen messages, because
 // random faults rarely keep a commit from the leader for long.
 
-import type { GroupParts } from '../../../src/store/member/assemble.js';
+import type { MemberComponents } from '../../../src/store/member/assemble.js';
 import type { PeerMessage } from '../../../src/store/peer/raft-codec.js';
 import { rosterMember, uuidOf, withMember } from '../../../src/store/raft/roster.js';
 import { BaseRun } from './base-run.js';
@@ -38,7 +38,7 @@ export class FollowerCommitsRun extends BaseRun {
     net: this.net,
     runFor: (ms, done) => this.runFor(ms, done),
   };
-  readonly #tapped = new WeakSet<GroupParts>();
+  readonly #tapped = new WeakSet<MemberComponents>();
   #hosts: readonly SimHost[] = [];
   #clusters = 0;
   #loses = NOTHING;
@@ -72,8 +72,11 @@ export class FollowerCommitsRun extends BaseRun {
     this.#lose((each) => ACKNOWLEDGEMENTS(each) || (APPENDS(each) && each.to === third.id));
     this.#expectAcknowledged(await this.#write(follower));
     const readers = [await this.#read(leader), await this.#read(third)];
-    const { commitIndex } = partsOf(leader).core;
-    expect(commitIndex < partsOf(follower).core.commitIndex, 'the leader committed unacknowledged');
+    const { commitIndex } = componentsOf(leader).core;
+    expect(
+      commitIndex < componentsOf(follower).core.commitIndex,
+      'the leader committed unacknowledged',
+    );
     const leaks = this.#sent.some(
       (each) => 'commitIndex' in each && each.commitIndex > commitIndex,
     );
@@ -94,7 +97,7 @@ export class FollowerCommitsRun extends BaseRun {
     this.#lose(ACKNOWLEDGEMENTS);
     this.#stall(follower, STALL_MS);
     await this.#write(follower);
-    const { commitIndex, lastIndex } = partsOf(follower).core;
+    const { commitIndex, lastIndex } = componentsOf(follower).core;
     expect(this.#isAnnounced, 'a follower got no announcement');
     expect(commitIndex < lastIndex, 'a follower committed an entry before it had synced it');
   }
@@ -110,7 +113,7 @@ export class FollowerCommitsRun extends BaseRun {
 
   async #laggingFollowerGetsNone(roles: Roles): Promise<void> {
     const { leader, follower } = roles;
-    partsOf(leader).core.unreachable(follower.id);
+    componentsOf(leader).core.unreachable(follower.id);
     const loses: MessageFilter = (each) => APPENDS(each) && each.to === follower.id;
     await this.#expectNoAnnouncement(roles, 'to a lagging follower', loses);
   }
@@ -118,11 +121,12 @@ export class FollowerCommitsRun extends BaseRun {
   async #stalledFollowerGetsNone({ leader, follower }: Roles): Promise<void> {
     this.#stall(follower, 3 * this.options.electionMs);
     this.#expectAcknowledged(await this.#write(leader));
-    const isReported = (): boolean => !partsOf(leader).health.standingOf(follower.id).acknowledges;
+    const isReported = (): boolean =>
+      !componentsOf(leader).supervisor.health.fitnessOf(follower.id).acknowledges;
     await until(this.#context, 'a stalled disk is not reported', isReported);
     // The follower may refuse clients by now, so this entry stands in for one that it forwarded.
     this.#lose(ACKNOWLEDGEMENTS);
-    const { core, writes } = partsOf(leader);
+    const { core, writes } = componentsOf(leader);
     const { lastIndex } = core;
     writes.proposeEmpty('tick');
     expect(core.lastIndex > lastIndex, 'no entry was appended for a stalled follower');
@@ -139,7 +143,7 @@ export class FollowerCommitsRun extends BaseRun {
     await this.#connect(leader).call(`SET k ${++this.#value}`);
     await this.runFor(20, () => false);
     this.#lose(APPENDS);
-    const { core, writes } = partsOf(leader);
+    const { core, writes } = componentsOf(leader);
     for (let i = 0; i < 10; i++) writes.proposeEmpty('tick');
     for (const { id } of [follower, third]) core.noteWritesOf(id, core.lastIndex);
     await until(this.#context, 'no lag probe', () => this.#hasAsked(third));
@@ -162,11 +166,14 @@ export class FollowerCommitsRun extends BaseRun {
     this.#lose((each) => APPENDS(each) && each.to === former.id);
     await this.runFor(STALL_MS, () => false);
     former.start();
-    const follows = (): boolean => former.active?.parts?.core.leader === leader.id;
+    const follows = (): boolean => former.active?.components?.core.leader === leader.id;
     await until(this.#context, 'the former leader does not follow', follows);
-    const before = partsOf(former).core.commitIndex;
+    const before = componentsOf(former).core.commitIndex;
     await this.#announceAll(leader, former);
-    expect(partsOf(former).core.commitIndex === before, 'entries of an old term were committed');
+    expect(
+      componentsOf(former).core.commitIndex === before,
+      'entries of an old term were committed',
+    );
   }
 
   /** From three voters to two, and then to one that has not seen the last commit. */
@@ -178,8 +185,8 @@ export class FollowerCommitsRun extends BaseRun {
     this.#lose(ACKNOWLEDGEMENTS);
     this.#expectAcknowledged(await this.#write(follower));
     await this.#announceAll(leader, third);
-    const { commitIndex } = partsOf(leader).core;
-    expect(partsOf(third).core.commitIndex <= commitIndex, 'a learner counted its own log');
+    const { commitIndex } = componentsOf(leader).core;
+    expect(componentsOf(third).core.commitIndex <= commitIndex, 'a learner counted its own log');
     this.#stall(leader, STALL_MS);
     demote(leader, follower);
     await this.#expectValue(await this.#read(leader));
@@ -198,13 +205,13 @@ export class FollowerCommitsRun extends BaseRun {
   async #increaseLogUntilProbe(leader: SimHost, prober: SimHost): Promise<void> {
     await this.#connect(leader).call(`SET k ${++this.#value}`);
     this.#lose(NOTHING);
-    partsOf(leader).writes.proposeEmpty('tick');
+    componentsOf(leader).writes.proposeEmpty('tick');
     await until(this.#context, 'no lag probe', () => this.#hasAsked(prober));
   }
 
   /** Sends an announcement of the leader's whole log, which its core would not send. */
   async #announceAll(leader: SimHost, { id: to }: SimHost, uuid?: string): Promise<void> {
-    const { core, links } = partsOf(leader);
+    const { core, links } = componentsOf(leader);
     const { id: from, term, lastIndex: index } = core;
     const voterUuid = uuid ?? uuidOf(core.membership.roster, to);
     links.send({ type: 'announcement', from, to, term, index, voterUuid });
@@ -276,7 +283,7 @@ export class FollowerCommitsRun extends BaseRun {
     this.#lose(NOTHING);
     for (const host of this.#hosts) host.start();
     await until(this.#context, 'the members do not serve', () => this.#hosts.every(isServing));
-    for (const host of this.#hosts) this.#tap(partsOf(host));
+    for (const host of this.#hosts) this.#tap(componentsOf(host));
     await this.runFor(4 * this.options.electionMs, () => false);
     await until(this.#context, 'the members do not settle', () => this.#isSettled);
     const leader = this.#hosts.find(leads)!;
@@ -288,16 +295,18 @@ export class FollowerCommitsRun extends BaseRun {
   get #isSettled(): boolean {
     const leader = this.#hosts.find(leads);
     if (leader === undefined) return false;
-    const { core, health } = partsOf(leader);
+    const { core, supervisor } = componentsOf(leader);
+    const { health } = supervisor;
     const isReady = (host: SimHost): boolean =>
-      health.standingOf(host.id).dependable && partsOf(host).core.appliedIndex === core.lastIndex;
+      health.fitnessOf(host.id).dependable &&
+      componentsOf(host).core.appliedIndex === core.lastIndex;
     return core.membershipSettled && this.#hosts.every(isReady);
   }
 
-  #tap(parts: GroupParts): void {
-    if (this.#tapped.has(parts)) return;
-    this.#tapped.add(parts);
-    const { links } = parts;
+  #tap(components: MemberComponents): void {
+    if (this.#tapped.has(components)) return;
+    this.#tapped.add(components);
+    const { links } = components;
     const send = links.send.bind(links);
     links.send = (message) => {
       this.#sent.push(message);
@@ -307,13 +316,13 @@ export class FollowerCommitsRun extends BaseRun {
   }
 }
 
-function partsOf({ active }: SimHost): GroupParts {
-  return active!.parts!;
+function componentsOf({ active }: SimHost): MemberComponents {
+  return active!.components!;
 }
 
 /** Appends the change at once, where RAFT.DEMOTE would first wait for the members. */
 function demote(leader: SimHost, { id }: SimHost): void {
-  const { core, schedule } = partsOf(leader);
+  const { core, schedule } = componentsOf(leader);
   const { voters, learners, roster } = core.membership;
   const demoted = withMember(roster, { ...rosterMember(roster, id)!, promote: false });
   const staying = voters.filter((voter) => voter !== id);
@@ -322,5 +331,5 @@ function demote(leader: SimHost, { id }: SimHost): void {
 }
 
 function leads({ active }: SimHost): boolean {
-  return active?.parts?.core.role === 'leader';
+  return active?.components?.core.role === 'leader';
 }

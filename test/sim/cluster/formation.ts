@@ -3,7 +3,7 @@
 // never serve clients at once, no cluster serves without a member's earlier data, and no
 // acknowledged write is lost.
 
-import type { GroupParts } from '../../../src/store/member/assemble.js';
+import type { MemberComponents } from '../../../src/store/member/assemble.js';
 import { allMembers } from '../../../src/store/raft/membership.js';
 import { BaseRun } from './base-run.js';
 import type { Operation, SimClient } from './client.js';
@@ -83,9 +83,9 @@ export class FormationRun extends BaseRun {
       if (hadData) this.#write(place);
     }
     const isReady = ({ host, place, hadData }: FormingNode): boolean => {
-      const parts = host.active?.parts;
-      if (!parts?.core.membershipSettled) return false;
-      return !hadData || hasKey(parts, place.id);
+      const components = host.active?.components;
+      if (!components?.core.membershipSettled) return false;
+      return !hadData || hasKey(components, place.id);
     };
     await this.runFor(30_000, () => alone.every(isReady));
     if (!alone.every(isReady)) this.fail(`a node does not serve alone: ${this.#describe()}`);
@@ -128,7 +128,7 @@ export class FormationRun extends BaseRun {
 
   /** Finds an acknowledged write that no node has. */
   #lostWrite(): Operation | undefined {
-    const running = this.#nodes.flatMap(({ host }) => host.active?.parts ?? []);
+    const running = this.#nodes.flatMap(({ host }) => host.active?.components ?? []);
     return this.#acknowledged.find(({ plan }) => !running.some((one) => hasKey(one, plan.key)));
   }
 
@@ -166,29 +166,31 @@ export class FormationRun extends BaseRun {
   /** Periodically checks which nodes serve clients, and with what data. */
   #observe(): void {
     const serving = this.#nodes.flatMap(({ host }) => {
-      const parts = host.active?.parts;
-      return parts?.core.membershipSettled && !parts.ownCluster.awaitsPeers ? [parts] : [];
+      const components = host.active?.components;
+      return components?.core.membershipSettled && !components.supervisor.expansion.awaitsPeers
+        ? [components]
+        : [];
     });
-    for (const parts of serving) this.#checkData(parts);
+    for (const components of serving) this.#checkData(components);
     for (const [i, one] of serving.entries()) {
       for (const other of serving.slice(i + 1)) this.#checkPair(one, other);
     }
     this.later(POLL_MS, () => this.#observe());
   }
 
-  #checkData(parts: GroupParts): void {
-    const { core, nodeId } = parts;
-    if (parts.machine.appliedIndex < core.commitIndex) return;
+  #checkData(components: MemberComponents): void {
+    const { core, nodeId } = components;
+    if (components.machine.appliedIndex < core.commitIndex) return;
     const members = allMembers(core.membership);
     const holders = this.#nodes.filter(({ hadData, place }) => {
       return hadData && (this.#peerListKind === 'same' || members.includes(place.id));
     });
     if (holders.length > 1) this.fail(`${nodeId} serves although several nodes have data`);
-    const lost = holders.find(({ place }) => !hasKey(parts, place.id));
+    const lost = holders.find(({ place }) => !hasKey(components, place.id));
     if (lost !== undefined) this.fail(`${nodeId} serves without the data of ${lost.place.id}`);
   }
 
-  #checkPair(one: GroupParts, other: GroupParts): void {
+  #checkPair(one: MemberComponents, other: MemberComponents): void {
     const a = one.core.membership;
     const b = other.core.membership;
     if (a.roster.clusterId === b.roster.clusterId) return;
@@ -200,7 +202,7 @@ export class FormationRun extends BaseRun {
   /** True if all nodes are voters in one cluster. */
   #isFormed(): boolean {
     return this.#nodes.every(({ host }) => {
-      const core = host.active?.parts?.core;
+      const core = host.active?.components?.core;
       return core?.leader !== '' && core?.membership.voters.length === this.#nodes.length;
     });
   }
@@ -241,17 +243,18 @@ export class FormationRun extends BaseRun {
   #describe(): string {
     return this.#nodes
       .map(
-        ({ host }) => `${host.id} ${JSON.stringify(host.active?.parts?.core.status() ?? 'down')}`,
+        ({ host }) =>
+          `${host.id} ${JSON.stringify(host.active?.components?.core.status() ?? 'down')}`,
       )
       .join('\n');
   }
 }
 
-function hasKey({ machine }: GroupParts, key: string): boolean {
+function hasKey({ machine }: MemberComponents, key: string): boolean {
   return machine.keyspace.database(0).peek(key, machine.time) !== undefined;
 }
 
 function hasKeyAt({ active }: SimHost, key: string): boolean {
-  const parts = active?.parts ?? null;
-  return parts !== null && hasKey(parts, key);
+  const components = active?.components ?? null;
+  return components !== null && hasKey(components, key);
 }

@@ -9,7 +9,7 @@ import type { ProcessInfo } from '../../../src/platform/process.js';
 import { Node } from '../../../src/programs/atlasd/node.js';
 import { Rng } from '../../../src/store/base/rng.js';
 import { FEATURE_LEVEL } from '../../../src/store/commands/spec.js';
-import type { GroupParts } from '../../../src/store/member/assemble.js';
+import type { MemberComponents } from '../../../src/store/member/assemble.js';
 import type { MemberKeys } from '../../../src/store/platform/members/member-keys.js';
 import type { Platform } from '../../../src/store/platform/platform.js';
 import type { Membership } from '../../../src/store/raft/types.js';
@@ -79,8 +79,8 @@ export class SimProcess implements Actor {
     this.node = make(this);
   }
 
-  get parts(): GroupParts | null {
-    return this.alive ? this.node.parts : null;
+  get components(): MemberComponents | null {
+    return this.alive ? this.node.components : null;
   }
 }
 
@@ -131,7 +131,7 @@ export class SimHost {
   readonly #hooks: HostEvents;
   readonly #keys: MemberKeys;
 
-  constructor(parts: {
+  constructor(spec: {
     id: string;
     address: string;
     events: Events;
@@ -142,20 +142,20 @@ export class SimHost {
     seed: number;
     foreign: boolean;
   }) {
-    this.foreign = parts.foreign;
-    this.id = parts.id;
-    this.address = parts.address;
-    this.#events = parts.events;
-    this.#net = parts.net;
-    this.#options = parts.options;
-    this.#config = parts.config;
-    this.#hooks = parts.hooks;
-    this.rng = new Rng(parts.seed);
+    this.foreign = spec.foreign;
+    this.id = spec.id;
+    this.address = spec.address;
+    this.#events = spec.events;
+    this.#net = spec.net;
+    this.#options = spec.options;
+    this.#config = spec.config;
+    this.#hooks = spec.hooks;
+    this.rng = new Rng(spec.seed);
     this.#keys = keysFrom(new Rng(this.rng.uint32()));
-    this.disk = new SimDisk(this.#events, parts.options.disk, new Rng(this.rng.uint32()));
+    this.disk = new SimDisk(this.#events, spec.options.disk, new Rng(this.rng.uint32()));
     this.keyValue = new SimKeyValue(this.disk);
     this.disk.onDirectory = (path) => this.keyValue.madeDirectory(path);
-    const { drift, readingCost } = parts.options;
+    const { drift, readingCost } = spec.options;
     const rate = 1 + drift * (2 * this.rng.float() - 1);
     this.clockFaults = { rate, offset: 0, wallSpeed: 1, readingCost };
     this.disk.onLastOperation = () => this.crash(true);
@@ -168,12 +168,12 @@ export class SimHost {
   /** The process, if it runs, is not paused and knows its role. */
   get active(): SimProcess | null {
     const { process } = this;
-    return process?.alive && !process.paused && process.parts !== null ? process : null;
+    return process?.alive && !process.paused && process.components !== null ? process : null;
   }
 
   /** Checks whether the corrupt data is gone, after a restart or a rebuild. */
   checkCorruption(): void {
-    const machine = this.active?.parts?.machine;
+    const machine = this.active?.components?.machine;
     if (machine === undefined) return;
     this.corrupt = machine.keyspace.database(0).peek(CORRUPT_KEY, machine.time) !== undefined;
   }

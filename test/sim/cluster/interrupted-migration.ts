@@ -37,11 +37,11 @@ export class SimShard {
   }
 
   get slots(): Slots {
-    return this.contact.active!.parts!.machine.slots;
+    return this.contact.active!.components!.machine.slots;
   }
 
   get isServing(): boolean {
-    return this.hosts.every(({ active }) => active?.ready && active.parts!.core.leader !== '');
+    return this.hosts.every(({ active }) => active?.ready && active.components!.core.leader !== '');
   }
 
   get isIdle(): boolean {

@@ -74,34 +74,34 @@ export class Invariants {
 
   /** Called after each event of this process. */
   check(process: SimProcess): void {
-    const { parts } = process;
-    if (parts === null) return;
-    let observed = this.#observedStates.get(parts.core);
+    const { components } = process;
+    if (components === null) return;
+    let observed = this.#observedStates.get(components.core);
     if (observed === undefined) {
       observed = this.#startObserving(process);
-      this.#observedStates.set(parts.core, observed);
+      this.#observedStates.set(components.core, observed);
     }
-    if (!observed.hasChanged(parts)) return;
+    if (!observed.hasChanged(components)) return;
     this.#followLog(process, observed);
     this.#checkIndexOrder(process, observed);
-    if (parts.core.role === 'leader') this.#checkLeader(process, observed);
-    if (parts.core.commitIndex > observed.commit) this.#checkCommit(process, observed);
-    if (parts.machine.appliedIndex > observed.applied) this.#checkApplied(process, observed);
+    if (components.core.role === 'leader') this.#checkLeader(process, observed);
+    if (components.core.commitIndex > observed.commit) this.#checkCommit(process, observed);
+    if (components.machine.appliedIndex > observed.applied) this.#checkApplied(process, observed);
     this.#membershipInvariants.checkCommittedState(
       process,
       observed,
       (index) => this.committed[index]?.term ?? -1,
     );
-    if (parts.core.role === 'leader') {
+    if (components.core.role === 'leader') {
       this.#membershipInvariants.leader(process, observed, this.commitIndex);
     }
     this.#noteAdmission(process);
-    process.host.inForce = parts.core.membership;
-    observed.update(parts);
+    process.host.inForce = components.core.membership;
+    observed.update(components);
   }
 
-  #noteAdmission({ host, parts }: SimProcess): void {
-    const { core, machine } = parts!;
+  #noteAdmission({ host, components }: SimProcess): void {
+    const { core, machine } = components!;
     if (core.admission !== 'admitted') return;
     host.admitted = true;
     // The host counts as undamaged again once it has every entry committed so far.
@@ -158,14 +158,14 @@ export class Invariants {
 
   #checkAcceptance(follower: string, term: number, index: number): void {
     const { host, durable } = this.#hosts.get(follower)!;
-    const parts = host.process?.parts;
-    if (parts === undefined || parts === null || parts.core.term !== term) return;
+    const components = host.process?.components;
+    if (components === undefined || components === null || components.core.term !== term) return;
     // The entry was synced before the file rotted, and the disk no longer shows it.
     if (host.damageUnread) return;
     if (durable.beforeItsTerm > 0) {
       this.fail(`I13 ${follower} had entry ${durable.beforeItsTerm} on disk before its term`);
     }
-    if (index > Math.max(durable.last, parts.store.snapshot?.index ?? 0)) {
+    if (index > Math.max(durable.last, components.store.snapshot?.index ?? 0)) {
       this.fail(`I13 ${follower} accepted ${index}, durable ${durable.last}`);
     }
   }
@@ -173,7 +173,7 @@ export class Invariants {
   /** A process started: its term must be at least the highest one it answered in before. */
   #startObserving(process: SimProcess): ObservedState {
     const { id } = process.host;
-    const { core, machine } = process.parts!;
+    const { core, machine } = process.components!;
     const promised = this.#promised.get(id) ?? 0;
     if (core.term < promised) {
       this.fail(`I9 ${id} restarted in term ${core.term} after it answered in term ${promised}`);
@@ -189,7 +189,7 @@ export class Invariants {
 
   /** I3: index and term identify an entry, and through the previous term everything before it. */
   #followLog(process: SimProcess, observed: ObservedState): void {
-    const { core } = process.parts!;
+    const { core } = process.components!;
     const { lastIndex } = core;
     let from = lastIndex + 1;
     let tail: readonly Entry<LoggedRecord>[] = [];
@@ -230,7 +230,7 @@ export class Invariants {
 
   /** I9 within one process, and I10. */
   #checkIndexOrder(process: SimProcess, observed: ObservedState): void {
-    const { core, machine, store } = process.parts!;
+    const { core, machine, store } = process.components!;
     const { id } = process.host;
     const hasRegressed =
       core.term < observed.term ||
@@ -254,7 +254,7 @@ export class Invariants {
   }
 
   #checkLeader(process: SimProcess, observed: ObservedState): void {
-    const { core } = process.parts!;
+    const { core } = process.components!;
     const { id } = process.host;
     const known = this.#leaders.get(core.term);
     if (known !== undefined && known !== id) this.fail(`I1 ${known} and ${id} lead ${core.term}`);
@@ -270,14 +270,14 @@ export class Invariants {
 
   #isFollowedByAll(id: string, term: number): boolean {
     return [...this.#hosts.values()].every(({ host }) => {
-      const core = host.process?.parts?.core;
+      const core = host.process?.components?.core;
       return core?.leader === id && core.term === term;
     });
   }
 
   /** I4: a new leader has everything that was committed in earlier terms. */
   #checkLeaderCompleteness(process: SimProcess, observed: ObservedState): void {
-    const { core } = process.parts!;
+    const { core } = process.components!;
     const first = core.status().firstIndex;
     for (let index = this.commitIndex; index >= first; index--) {
       if (this.#committedIn[index]! >= core.term) continue;
@@ -290,12 +290,12 @@ export class Invariants {
 
   /** I6, I7, I11. */
   #checkCommit(process: SimProcess, observed: ObservedState): void {
-    const { core } = process.parts!;
+    const { core } = process.components!;
     const { id } = process.host;
     const before = this.membership;
     const counting = this.#countingTerm(process, observed);
     let first = false;
-    for (const entry of observed.afterCommit(process.parts!)) {
+    for (const entry of observed.afterCommit(process.components!)) {
       if (entry.index > core.commitIndex) break;
       const known = this.committed[entry.index];
       if (known === undefined || known === null) {
@@ -341,7 +341,7 @@ export class Invariants {
 
   /** I7, I11 and A2 for a follower that is the first to commit an entry. */
   #checkFollowerCommit(process: SimProcess, observed: ObservedState, membership: Membership): void {
-    const { core } = process.parts!;
+    const { core } = process.components!;
     const { commitIndex: index, id } = core;
     // The entry may have left the log already. A newer term may have begun in the same event.
     const { term } = this.committed[index]!;
@@ -361,7 +361,7 @@ export class Invariants {
    * for none.
    */
   #lastChange(process: SimProcess): number {
-    const { core } = process.parts!;
+    const { core } = process.components!;
     let found = 0;
     for (const { index, membership } of core.tailFrom(core.status().firstIndex)) {
       if (index > core.commitIndex) break;
@@ -374,7 +374,7 @@ export class Invariants {
    * In one event a leader may handle an acknowledgement first and a message of a newer term later.
    */
   #countingTerm(process: SimProcess, observed: ObservedState): number {
-    const { core } = process.parts!;
+    const { core } = process.components!;
     const deposed = observed.role === 'leader' && observed.term < core.term;
     return deposed && core.role !== 'leader' ? observed.term : core.term;
   }
@@ -400,7 +400,7 @@ export class Invariants {
       // allows this for a minority only.
       if (known.host.damaged) return true;
       if (known.durable.termAt(index) === term) return true;
-      const snapshot = known.host.process?.parts?.store.snapshot;
+      const snapshot = known.host.process?.components?.store.snapshot;
       return snapshot !== null && snapshot !== undefined && snapshot.index >= index;
     };
     return [membership.voters, membership.outgoing].every(
@@ -410,14 +410,14 @@ export class Invariants {
 
   /** I5: members with the same applied index have the same state. */
   #checkApplied(process: SimProcess, observed: ObservedState): void {
-    const { machine } = process.parts!;
+    const { machine } = process.components!;
     const now = Math.floor(machine.appliedIndex / DIGEST_EVERY);
     if (now === Math.floor(observed.applied / DIGEST_EVERY)) return;
     this.#compareDigest(process, machine.appliedIndex);
   }
 
   #compareDigest(process: SimProcess, index: number): void {
-    const { machine } = process.parts!;
+    const { machine } = process.components!;
     if (index === 0 || index !== machine.appliedIndex || process.host.corrupt) return;
     const digest = digestOf(process);
     const known = this.#digests.get(index);
@@ -430,7 +430,7 @@ export class Invariants {
 
 /** Digest of all state that replies can depend on. */
 export function digestOf(process: SimProcess): string {
-  const { machine } = process.parts!;
+  const { machine } = process.components!;
   const { time, parts } = machine.dumpState();
   const keys = Buffer.from(keyspaceDigest(machine.keyspace)).toString('hex');
   return `${keys}/${time}/${JSON.stringify(parts)}`;

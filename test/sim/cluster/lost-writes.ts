@@ -45,7 +45,8 @@ export class LostWritesRun extends BaseRun {
 
   /** First lets all members settle on some writes. */
   async #drawRoles(): Promise<Roles> {
-    const seesAll = ({ active }: SimHost) => active!.parts!.core.membership.voters.length === 3;
+    const seesAll = ({ active }: SimHost) =>
+      active!.components!.core.membership.voters.length === 3;
     await until(this.#context, 'a member stays a learner', () => this.#hosts.every(seesAll));
     await this.#increment(this.#hosts[0]!, 'before', 3);
     await this.runFor(2000, () => false);
@@ -127,7 +128,8 @@ export class LostWritesRun extends BaseRun {
 
   async #expectFenced(host: SimHost): Promise<void> {
     host.start();
-    const isFenced = (): boolean => host.active?.ready === true && host.active.parts!.fence.isUp;
+    const isFenced = (): boolean =>
+      host.active?.ready === true && host.active.components!.fence.isUp;
     await until(this.#context, 'the intact member follows a stale leader', isFenced);
     // The node disconnects its clients at its next poll.
     await this.runFor(1000, () => false);
@@ -166,12 +168,12 @@ export class LostWritesRun extends BaseRun {
 }
 
 function leads({ active }: SimHost): boolean {
-  return active?.parts?.core.role === 'leader';
+  return active?.components?.core.role === 'leader';
 }
 
 function isServing({ active }: SimHost): boolean {
   if (!active?.ready) return false;
-  const { lag, fence, core } = active.parts!;
+  const { lag, fence, core } = active.components!;
   return !lag.unsure && !lag.behind && !fence.isUp && core.admission === 'admitted';
 }
 

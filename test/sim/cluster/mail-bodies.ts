@@ -93,10 +93,10 @@ export class MailBodiesRun extends BaseRun {
     for (let round = 0; round < 40 && !hasDropped(); round++) await this.#add(5);
     expect(hasDropped(), 'values fill the memory, or the space that the log needs');
     if (this.pick(false, true)) {
-      const { lastIndex } = this.#leader!.active!.parts!.core;
+      const { lastIndex } = this.#leader!.active!.components!.core;
       await this.#until(
         'a full member stops applying',
-        () => victim.active!.parts!.core.appliedIndex >= lastIndex,
+        () => victim.active!.components!.core.appliedIndex >= lastIndex,
       );
       // A restart may use the space below disk_free_min, unless the value file cannot be written.
       const usesMargin = this.pick(false, true);
@@ -152,16 +152,16 @@ export class MailBodiesRun extends BaseRun {
     victim.disk.faultState.scratchWrites = 'ENOSPC';
     victim.disk.faultState.bytesLeft = this.pick(0.5, 2) * FREE_BYTES_MIN;
     await this.#deleteAllBut(0);
-    const { appliedIndex } = this.#leader!.active!.parts!.machine;
+    const { appliedIndex } = this.#leader!.active!.components!.machine;
     const hasCaughtUp = (): boolean =>
-      (victim.active?.parts?.machine.appliedIndex ?? 0) >= appliedIndex;
+      (victim.active?.components?.machine.appliedIndex ?? 0) >= appliedIndex;
     await this.runFor(RELOAD_WAIT_MS, hasCaughtUp);
     await this.#until('a blocked member does not fetch a snapshot', hasCaughtUp);
   }
 
   /** The member's own snapshot and log no longer fit, but a new snapshot from the leader does. */
   async #leaveOneDroppedValue(victim: SimHost): Promise<void> {
-    const { table } = victim.active!.parts!.machine.keyspace.database(0);
+    const { table } = victim.active!.components!.machine.keyspace.database(0);
     const slot = [...table.slots()].find((each) => {
       const value = table.externalAt(each);
       return (
@@ -175,8 +175,8 @@ export class MailBodiesRun extends BaseRun {
 
   async #drainDuringSnapshot(): Promise<void> {
     const victim = this.#follower;
-    const { own, machine } = victim.active!.parts!;
-    await this.#until('a snapshot does not end', () => !own.running);
+    const { snapshotter, machine } = victim.active!.components!;
+    await this.#until('a snapshot does not end', () => !snapshotter.running);
     await this.#connect(victim).send('BGSAVE');
     await this.#until('no snapshot starts', () => machine.keyspace.observer !== null);
     // Writing takes no simulated time, so a slow snapshot is modelled by a pause.
@@ -192,10 +192,10 @@ export class MailBodiesRun extends BaseRun {
       this.#model.clear();
     }
     await this.#add(6);
-    if (this.pick(false, false, true)) own.cancel();
+    if (this.pick(false, false, true)) snapshotter.cancel();
     resume();
-    await this.#until('a snapshot does not end', () => !own.running);
-    expect(own.status().lastSnapshotOk, 'a snapshot fails');
+    await this.#until('a snapshot does not end', () => !snapshotter.running);
+    expect(snapshotter.status().lastSnapshotOk, 'a snapshot fails');
     if (this.pick(false, true)) victim.crash(true);
   }
 
@@ -260,14 +260,14 @@ export class MailBodiesRun extends BaseRun {
         ['MGET', 'none', ...this.#model.keys()].join(' '),
       );
       expect(reply === expected, 'the data differs from the acknowledged writes');
-      const { bytes, externalBytes } = host.active!.parts!.machine.keyspace;
+      const { bytes, externalBytes } = host.active!.components!.machine.keyspace;
       sizes.add(`${bytes} ${externalBytes}`);
     }
     expect(sizes.size === 1, 'members count different sizes');
   }
 
   get #leader(): SimHost | undefined {
-    return this.#hosts.find(({ active }) => active?.parts?.core.membershipSettled);
+    return this.#hosts.find(({ active }) => active?.components?.core.membershipSettled);
   }
 
   get #follower(): SimHost {
@@ -284,16 +284,16 @@ export class MailBodiesRun extends BaseRun {
 }
 
 function valuesOf({ active }: SimHost): ExternalValues | undefined {
-  return active?.parts?.machine.keyspace.externalValues;
+  return active?.components?.machine.keyspace.externalValues;
 }
 
 function holdsNoValue(host: SimHost): boolean {
-  return host.active?.parts?.values.fileBytes === 0 && valuesOf(host)?.bufferedBytes === 0;
+  return host.active?.components?.values.fileBytes === 0 && valuesOf(host)?.bufferedBytes === 0;
 }
 
 function isServing({ active }: SimHost): boolean {
-  if (active?.ready !== true || active.parts === null) return false;
-  if (active.parts.machine.keyspace.externalValues.dropped > 0) return false;
-  const { lag, integrity, space } = active.parts;
+  if (active?.ready !== true || active.components === null) return false;
+  if (active.components.machine.keyspace.externalValues.dropped > 0) return false;
+  const { lag, integrity, space } = active.components;
   return !(lag.unsure || lag.behind || integrity.quarantined || space.full);
 }

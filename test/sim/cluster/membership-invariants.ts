@@ -47,11 +47,11 @@ export class MembershipInvariants {
 
   /** I17: a node's snapshot and committed membership agree with what was committed. */
   checkCommittedState(
-    { host, parts }: SimProcess,
+    { host, components }: SimProcess,
     observed: ObservedState,
     termAt: (index: number) => number,
   ): void {
-    const { core, store } = parts!;
+    const { core, store } = components!;
     const { snapshot } = store;
     if (snapshot !== null && snapshot.index !== observed.snapshot) {
       observed.snapshot = snapshot.index;
@@ -74,7 +74,7 @@ export class MembershipInvariants {
 
   /** `commitIndex` is that of the whole group. */
   leader(process: SimProcess, observed: ObservedState, commitIndex: number): void {
-    const { core } = process.parts!;
+    const { core } = process.components!;
     const { id } = process.host;
     const status = core.status();
     const own = this.#durableOf(id);
@@ -112,7 +112,7 @@ export class MembershipInvariants {
       this.#fail(`I16 ${leader} on ${id}: match ${match}, next ${next}, last ${lastIndex}`);
     }
     const { host } = this.#hosts.get(id)!;
-    const core = host.process?.parts?.core;
+    const core = host.process?.components?.core;
     if (host.damaged || host.corrupt || core === undefined || core.term !== term) return;
     const durable = this.#durableOf(id);
     if (durable !== null && match > durable) {
@@ -138,9 +138,9 @@ export class MembershipInvariants {
   /** Null if the node does not run. */
   #durableOf(id: string): number | null {
     const known = this.#hosts.get(id)!;
-    const parts = known.host.process?.parts;
-    if (parts === undefined || parts === null) return null;
-    return Math.max(known.durable.last, parts.store.snapshot?.index ?? 0);
+    const components = known.host.process?.components;
+    if (components === undefined || components === null) return null;
+    return Math.max(known.durable.last, components.store.snapshot?.index ?? 0);
   }
 
   #inForceAt(index: number): Membership {

@@ -34,7 +34,7 @@ export class MixedTimeoutsRun extends BaseRun {
     const reader = new ScriptedClient(this.#context, leader);
     await reader.call('SET owner old');
     await this.runFor(this.rng.below(500), () => false);
-    if (leader.active!.parts!.core.canReadNow) this.count('fault partition during a lease');
+    if (leader.active!.components!.core.canReadNow) this.count('fault partition during a lease');
     partitionHosts(this.net, [leader], followers);
     if (this.rng.below(3) === 0) leader.pause();
     for (const host of followers.filter(() => this.pick(false, true))) {
@@ -55,7 +55,7 @@ export class MixedTimeoutsRun extends BaseRun {
   /** Waits until all these hosts follow one of them. */
   async #leaderOf(hosts: readonly SimHost[]): Promise<SimHost> {
     const leads = ({ id }: SimHost): boolean =>
-      hosts.every((host) => isServing(host) && host.active!.parts!.core.leader === id);
+      hosts.every((host) => isServing(host) && host.active!.components!.core.leader === id);
     await until(this.#context, 'no leader is elected', () => hosts.some(leads));
     return hosts.find(leads)!;
   }

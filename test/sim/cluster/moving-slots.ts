@@ -153,9 +153,9 @@ export class MovingSlotsRun extends BaseRun {
     }
   }
 
-  #observe({ host, parts }: SimProcess): void {
-    if (parts === null) return;
-    this.groups.find(({ hosts }) => hosts.includes(host))!.observe(parts, this.events.now);
+  #observe({ host, components }: SimProcess): void {
+    if (components === null) return;
+    this.groups.find(({ hosts }) => hosts.includes(host))!.observe(components, this.events.now);
     const twice = SLOTS.find((_, i) => this.groups.filter(({ owned }) => owned[i]).length > 1);
     if (twice !== undefined) this.fail(`slot ${twice} has two owners`);
   }
@@ -351,9 +351,9 @@ export class MovingSlotsRun extends BaseRun {
   }
 
   protected write({ leader }: SlotGroup, command: Command, db: number): void {
-    const parts = leader?.active?.parts;
-    if (!this.hasFaults || !parts) return;
+    const components = leader?.active?.components;
+    if (!this.hasFaults || !components) return;
     this.count('late write during a move');
-    new ServerPort(parts).write(new InternalWrite(command, db, NODE, () => {}));
+    new ServerPort(components).write(new InternalWrite(command, db, NODE, () => {}));
   }
 }

@@ -2,7 +2,7 @@
 // changed none of these need no checks.
 
 import type { LoggedRecord } from '../../../src/store/base/log-entry.js';
-import type { GroupParts } from '../../../src/store/member/assemble.js';
+import type { MemberComponents } from '../../../src/store/member/assemble.js';
 import type { Entry, Membership, Role } from '../../../src/store/raft/types.js';
 
 export class ObservedState {
@@ -27,7 +27,7 @@ export class ObservedState {
     this.applied = applied;
   }
 
-  hasChanged({ core, machine }: GroupParts): boolean {
+  hasChanged({ core, machine }: MemberComponents): boolean {
     return (
       this.#fresh ||
       core.role !== this.role ||
@@ -39,7 +39,7 @@ export class ObservedState {
     );
   }
 
-  update({ core, machine }: GroupParts): void {
+  update({ core, machine }: MemberComponents): void {
     this.#fresh = false;
     this.role = core.role;
     this.term = core.term;
@@ -54,7 +54,7 @@ export class ObservedState {
   }
 
   /** The entries after the last commit that was noted. */
-  afterCommit({ core }: GroupParts): readonly Entry<LoggedRecord>[] {
+  afterCommit({ core }: MemberComponents): readonly Entry<LoggedRecord>[] {
     // The leader of a later term may have replaced the entries.
     const kept = core.term === this.term ? this.#uncommitted : [];
     const forgotten = kept.filter(({ index }) => index < core.firstIndex);

@@ -4,7 +4,7 @@
 import { keySlot } from '../../../src/base/protocol/key-slot.js';
 import { ListValue } from '../../../src/store/keyspace/list.js';
 import { Machine } from '../../../src/store/machine/machine.js';
-import { loadOwnData } from '../../../src/store/offline/directory-data.js';
+import { loadDirectoryData } from '../../../src/store/offline/directory-data.js';
 import { restoreBackup } from '../../../src/store/offline/restore.js';
 import type { Platform } from '../../../src/store/platform/platform.js';
 import { allCommands } from '../../../src/store/server/commands/registry.js';
@@ -111,7 +111,7 @@ export abstract class PopClusterRun extends BaseRun {
   protected async recover(): Promise<void> {
     this.net.heal();
     const serves = ({ hosts, leader }: SlotGroup): boolean =>
-      hosts.every((host) => isServing(host) && host.active!.parts!.core.leader === leader?.id);
+      hosts.every((host) => isServing(host) && host.active!.components!.core.leader === leader?.id);
     await this.until('the members do not serve', () => serves(this.main) && serves(this.second));
   }
 
@@ -164,6 +164,6 @@ async function restoredMachine(platform: Platform): Promise<Machine> {
   });
   const machine = new Machine({ node: '', incarnation: 0 }, null, allCommands);
   const data = await findBackup(platform.disk, RESTORE_DIRECTORY);
-  if ('directory' in data) await loadOwnData(options, data, machine);
+  if ('directory' in data) await loadDirectoryData(options, data, machine);
   return machine;
 }

@@ -5,7 +5,6 @@ import { EVICT } from '../../../src/store/commands/eviction.js';
 import { NODE } from '../../../src/store/machine/acl/users.js';
 import { ServerPort } from '../../../src/store/member/server-port.js';
 import { InternalWrite } from '../../../src/store/server/internal-write.js';
-import { hasOriginFailed } from '../../../src/store/supervision/health/failed-origins.js';
 import { expect, OK, SCRIPTED_CLIENT_ADDRESS, type ScriptedClient } from './episode.js';
 import type { SimHost } from './host.js';
 import { elementsOf, PopClusterRun } from './pop-cluster.js';
@@ -184,7 +183,7 @@ export class PopRulesRun extends PopClusterRun {
     worker.destroy();
     await this.sleep(1200);
     origin.resume();
-    await this.runFor(1000, () => origin.active!.parts!.machine.keptPops.size > 0);
+    await this.runFor(1000, () => origin.active!.components!.machine.keptPops.size > 0);
     await this.#expectList('a b c', 'a freeze');
   }
 
@@ -213,9 +212,9 @@ export class PopRulesRun extends PopClusterRun {
     await this.recover();
     // The leader checks at intervals, so it must not rely on what it saw before the return.
     await (await this.connect(origin)).call('INCR {a}count');
-    const { node } = origin.active!.parts!.machine.localOrigin;
+    const { node } = origin.active!.components!.machine.localOrigin;
     expect(
-      !hasOriginFailed(this.leader.active!.parts!, node),
+      !this.leader.active!.components!.supervisor.hasOriginFailed(node),
       'a returned member counts as failed',
     );
     await this.#expectList('a b c', 'an outage');
@@ -245,7 +244,7 @@ export class PopRulesRun extends PopClusterRun {
   async #returnToObservers(): Promise<void> {
     const { origin } = await this.#strand(`RPOP ${LIST} 3`);
     await this.call(`FEED CREATE {a}feed PREFIX ${LIST}`);
-    const { machine } = this.leader.active!.parts!;
+    const { machine } = this.leader.active!.components!;
     const propagated: string[] = [];
     machine.setEffectsListener({
       deletionFor: () => 'DEL',
@@ -299,7 +298,7 @@ export class PopRulesRun extends PopClusterRun {
 
   async #evict(): Promise<void> {
     const write = new InternalWrite([EVICT, LIST], 0, NODE, () => {});
-    new ServerPort(this.leader.active!.parts!).write(write);
+    new ServerPort(this.leader.active!.components!).write(write);
     await this.until('no eviction', () => elementsOf(this.machine, LIST).length === 0);
   }
 
@@ -314,7 +313,7 @@ export class PopRulesRun extends PopClusterRun {
 
   async #changeType(): Promise<void> {
     const { origin } = await this.#strand(`LPOP ${LIST}`);
-    const { stats } = this.leader.active!.parts!.machine.keptPops;
+    const { stats } = this.leader.active!.components!.machine.keptPops;
     const { dropped } = stats;
     await this.call(`SADD ${LIST} member`);
     await this.#restart(origin);

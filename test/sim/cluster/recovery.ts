@@ -66,7 +66,7 @@ export class RecoveryRun extends InterruptedMigration {
       await this.advanceTo(lagFrom + this.rng.below(STEP_COUNT - lagFrom), 'voters lost');
     }
     const committed = victims.map(({ voters }) =>
-      Math.max(...voters.map(({ active }) => active!.parts!.core.commitIndex)),
+      Math.max(...voters.map(({ active }) => active!.components!.core.commitIndex)),
     );
     for (const { shard, voters, replica } of victims) {
       for (const voter of voters) voter.crash(false);
@@ -75,13 +75,13 @@ export class RecoveryRun extends InterruptedMigration {
     await this.runFor(200, () => false);
     this.stopWriters();
     return victims.some(
-      ({ replica }, at) => replica.active!.parts!.core.lastIndex < committed[at]!,
+      ({ replica }, at) => replica.active!.components!.core.lastIndex < committed[at]!,
     );
   }
 
   /** When the newest write that the replica has was sent, in microseconds. */
   #lagStart({ replica, residentTag }: FailedShard): number {
-    const database = replica.active!.parts!.machine.keyspace.database(0);
+    const database = replica.active!.components!.machine.keyspace.database(0);
     const newest = this.acknowledged.findLast((operation) => {
       const key = keyOf(operation);
       return key.startsWith(`{${residentTag}}`) && database.peek(key, 0) !== undefined;
@@ -132,7 +132,9 @@ export class RecoveryRun extends InterruptedMigration {
     partitionHosts(this.net, voters, others);
     for (const voter of voters) voter.start();
     await this.until('an old voter is not fenced', () =>
-      voters.every(({ active }) => active?.parts?.members.status().fence !== undefined),
+      voters.every(
+        ({ active }) => active?.components?.supervisor.members.status().fence !== undefined,
+      ),
     );
     partitionHosts(this.net, voters, [replica]);
     for (const voter of voters) {

@@ -88,7 +88,7 @@ export class ReliablePopsRun extends PopClusterRun {
 
   /** Faults matter most while a write of their member is in flight, or a pop is unsettled. */
   #awaitPopOf({ active }: SimHost): Promise<void> {
-    const { machine, writes } = active!.parts!;
+    const { machine, writes } = active!.components!;
     const isInFlight = (): boolean => Number.isFinite(writes.proposals.oldestSent);
     const isUnsettled = (): boolean => this.machine.keptPops.of(machine.localOrigin) !== undefined;
     return this.runFor(500, this.pick(isInFlight, isInFlight, isUnsettled));
@@ -155,8 +155,8 @@ export class ReliablePopsRun extends PopClusterRun {
   }
 
   #write({ leader }: SlotGroup, command: Command): void {
-    const parts = leader?.active?.parts;
-    if (parts) new ServerPort(parts).write(new InternalWrite(command, 0, NODE, () => {}));
+    const components = leader?.active?.components;
+    if (components) new ServerPort(components).write(new InternalWrite(command, 0, NODE, () => {}));
   }
 
   #repeat(ms: number, action: () => void): void {

@@ -23,7 +23,7 @@ export async function checkRingLifecycle(
     host.disk.faultState.bytesLeft = bytesLeft;
     await until(context, 'the node does not serve', () => isServing(host));
     await new ScriptedClient(context, host).call('INCR n');
-    await context.runFor(5000, () => host.active!.parts!.store.hasRing);
+    await context.runFor(5000, () => host.active!.components!.store.hasRing);
   };
 
   // The next start fails if the admission has reached the disk, and the log has not.

@@ -67,7 +67,7 @@ export class ScanningScriptsRun extends MovingSlotsRun {
 }
 
 function machinesOf({ hosts }: SlotGroup): readonly Machine[] {
-  return hosts.flatMap(({ active }) => active?.parts?.machine ?? []);
+  return hosts.flatMap(({ active }) => active?.components?.machine ?? []);
 }
 
 function hasFinishedUpgrade(group: SlotGroup): boolean {

@@ -164,9 +164,9 @@ export class Simulation {
   leaderHost(): SimHost | null {
     let best: SimHost | null = null;
     for (const host of this.hosts) {
-      const core = host.active?.parts?.core;
+      const core = host.active?.components?.core;
       if (core?.role !== 'leader') continue;
-      if (best === null || core.term > best.process!.parts!.core.term) best = host;
+      if (best === null || core.term > best.process!.components!.core.term) best = host;
     }
     return best;
   }
@@ -356,7 +356,7 @@ export class Simulation {
   }
 
   async #untilEqual(): Promise<void> {
-    const indexOf = ({ active }: SimHost): number => active?.parts?.machine.appliedIndex ?? 0;
+    const indexOf = ({ active }: SimHost): number => active?.components?.machine.appliedIndex ?? 0;
     // A checkpoint or a membership change may be committed meanwhile.
     const applied = (): boolean =>
       this.hosts
@@ -378,9 +378,9 @@ export class Simulation {
     let index = 0;
     return () => {
       const hosts = all.filter((host) => this.#isMember(host));
-      const cores = hosts.map((host) => host.active?.parts?.core);
+      const cores = hosts.map((host) => host.active?.components?.core);
       const [leader, another] = this.hosts
-        .map((host) => host.active?.parts?.core)
+        .map((host) => host.active?.components?.core)
         .filter((core) => core?.role === 'leader' && core.term === cores[0]?.term);
       if (leader === undefined || another !== undefined) return false;
       if (!this.#invariants.membership.voters.includes(leader.id)) return false;
@@ -457,7 +457,7 @@ export class Simulation {
         this.startLater(host);
       });
     }
-    const members = event === 'Member removed' ? process.parts!.core.membership : null;
+    const members = event === 'Member removed' ? process.components!.core.membership : null;
     if (members !== null && allMembers(members).join() === host.id) {
       // The operator removes the other nodes from the last member's peer list.
       this.count('left without its peers');
@@ -615,7 +615,7 @@ export class Simulation {
   #describe(hosts: readonly SimHost[]): string {
     return hosts
       .map((host) => {
-        const status = host.process?.parts?.core.status();
+        const status = host.process?.components?.core.status();
         return `${host.id} ${status === undefined ? 'down' : JSON.stringify(status)}`;
       })
       .join('\n');
@@ -635,7 +635,7 @@ export class Simulation {
     for (const host of this.hosts) {
       const { id, process } = host;
       if (!this.#isMember(host) || host.corrupt) continue;
-      const isSame = witness.replay.isStateOf(process!.parts!.machine);
+      const isSame = witness.replay.isStateOf(process!.components!.machine);
       if (!isSame) this.fail(`${id} differs from its log`);
     }
     return verdict;

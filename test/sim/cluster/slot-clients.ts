@@ -3,7 +3,7 @@
 
 import type { Rng } from '../../../src/store/base/rng.js';
 import { dataCommands } from '../../../src/store/commands/registry.js';
-import type { GroupParts } from '../../../src/store/member/assemble.js';
+import type { MemberComponents } from '../../../src/store/member/assemble.js';
 import { fixtureFor, randomCall, WRITE_COMMANDS } from '../../harness/every-write.js';
 import type { Operation } from './client.js';
 import { type Command, type OperationPlan, read, write } from './operations.js';
@@ -25,7 +25,7 @@ const RETRYABLE_ERROR = /^-(?:TRYAGAIN|MOVED|CLUSTERDOWN|LOADING) /;
 
 /** A shard when the run ends. */
 interface FinalState {
-  readonly machine: GroupParts['machine'];
+  readonly machine: MemberComponents['machine'];
   /** Cluster time, in Unix ms. It is read once, because each reading advances a simulated clock. */
   readonly time: number;
 }

@@ -94,7 +94,7 @@ async function cutWhileFrozen(context: MigrationContext, host: SimHost): Promise
     source.mostCurrent!.machine.slots.isFrozen(MIGRATING_SLOT),
   );
   partitionHosts(net, source.hosts, target.hosts);
-  const { slots } = host.active!.parts!.machine;
+  const { slots } = host.active!.components!.machine;
   await until(context, 'a member misses the freeze', () => slots.isFrozen(MIGRATING_SLOT));
   await held.send('SET {e}held x');
   expect((await free.call('SET {f}free x')) === OK, 'a write to another slot fails');
@@ -169,7 +169,7 @@ async function restoreSource(context: MigrationContext): Promise<void> {
   host.reconfigure(configOf(host, [], options, RESTORE_DIRECTORY));
   host.start();
   await until(context, 'a restored group does not start', () => host.process?.ready === true);
-  const owns = (slot: number): boolean => host.active!.parts!.machine.slots.owns(slot);
+  const owns = (slot: number): boolean => host.active!.components!.machine.slots.owns(slot);
   expect(!owns(MIGRATING_SLOT), `slot ${MIGRATING_SLOT} has two owners after a restore`);
   const operator = new ScriptedClient(context, host);
   const claimed = await operator.call(`GROUPS CLAIM AUTH ${PASSWORDS[0]}`);

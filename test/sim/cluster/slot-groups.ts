@@ -2,7 +2,7 @@
 // when.
 
 import { keySlot } from '../../../src/base/protocol/key-slot.js';
-import type { GroupParts } from '../../../src/store/member/assemble.js';
+import type { MemberComponents } from '../../../src/store/member/assemble.js';
 import type { SimHost } from './host.js';
 import { RESP_PORT } from './node-config.js';
 
@@ -40,32 +40,33 @@ export class SlotGroup {
   }
 
   /** The member with the highest applied index. */
-  get mostCurrent(): GroupParts | null {
-    const all = this.hosts.flatMap(({ active }) => active?.parts ?? []);
+  get mostCurrent(): MemberComponents | null {
+    const all = this.hosts.flatMap(({ active }) => active?.components ?? []);
     all.sort((a, b) => b.machine.appliedIndex - a.machine.appliedIndex);
     return all[0] ?? null;
   }
 
   get leader(): SimHost | undefined {
-    return this.hosts.find(({ active }) => active?.parts?.core.role === 'leader');
+    return this.hosts.find(({ active }) => active?.components?.core.role === 'leader');
   }
 
   get isServing(): boolean {
     return this.hosts.every(
-      ({ process, active }) => process?.ready && active?.parts?.core.leader !== '',
+      ({ process, active }) => process?.ready && active?.components?.core.leader !== '',
     );
   }
 
   /** True if all members are up to date and no migration is running. */
   get isSettled(): boolean {
-    const isCurrent = ({ active }: SimHost) => active!.parts!.machine.appliedIndex >= this.index;
+    const isCurrent = ({ active }: SimHost) =>
+      active!.components!.machine.appliedIndex >= this.index;
     return this.hasNoMigration && this.hosts.every(isCurrent);
   }
 
   /** True if all members run, and none of them knows of an unfinished migration. */
   get hasNoMigration(): boolean {
     return this.hosts.every(({ active }) => {
-      const machine = active?.parts?.machine;
+      const machine = active?.components?.machine;
       if (machine === undefined) return false;
       const { leaving, arriving, given, old } = machine.slots;
       return leaving === null && arriving === null && given.length + old.size === 0;
@@ -73,7 +74,7 @@ export class SlotGroup {
   }
 
   /** Notes what a member has applied. */
-  observe({ machine }: GroupParts, now: number): void {
+  observe({ machine }: MemberComponents, now: number): void {
     if (machine.appliedIndex <= this.index) return;
     this.index = machine.appliedIndex;
     const slots = SLOTS.map((slot) => machine.slots.owns(slot));
@@ -90,11 +91,11 @@ export class SlotGroup {
 
   describe(): string {
     const lines = this.hosts.map(({ address, active }) => {
-      const parts = active?.parts;
-      if (!parts) return `${address} down`;
-      const { leaving, arriving, given, old } = parts.machine.slots;
+      const components = active?.components;
+      if (!components) return `${address} down`;
+      const { leaving, arriving, given, old } = components.machine.slots;
       const moves = { leaving, arriving, given, old: old.size };
-      return `${address} ${parts.core.role} ${JSON.stringify(moves)}`;
+      return `${address} ${components.core.role} ${JSON.stringify(moves)}`;
     });
     return lines.join('\n');
   }

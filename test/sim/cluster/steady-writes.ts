@@ -72,11 +72,11 @@ class SteadyWrites extends BaseRun {
       host.start();
       return host;
     });
-    const leads = (host: SimHost): boolean => host.active?.parts?.core.role === 'leader';
+    const leads = (host: SimHost): boolean => host.active?.components?.core.role === 'leader';
     await this.runFor(TIMEOUT_MS, () => hosts.some(leads));
     await this.runFor(SETTLE_MS, () => false);
     const leader = hosts.find(leads)!;
-    const { core } = leader.active!.parts!;
+    const { core } = leader.active!.components!;
     const before = core.lastIndex;
     await this.#write(leader);
     this.entries = core.lastIndex - before;

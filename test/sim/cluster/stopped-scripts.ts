@@ -39,7 +39,8 @@ export class StoppedScriptsRun extends MovingSlotsRun {
     const { afterEvent } = this.events;
     this.events.afterEvent = (actor) => {
       afterEvent(actor);
-      if (actor instanceof SimProcess && actor.parts !== null) this.#watch(actor.parts.machine);
+      if (actor instanceof SimProcess && actor.components !== null)
+        this.#watch(actor.components.machine);
     };
   }
 
@@ -55,7 +56,7 @@ export class StoppedScriptsRun extends MovingSlotsRun {
   protected override async conclude(clocksJump: boolean): Promise<void> {
     const hosts = this.groups.flatMap((group) => group.hosts);
     const rulesOf = ({ active }: SimHost): string =>
-      JSON.stringify(active?.parts?.machine.settings.keyRules.rules);
+      JSON.stringify(active?.components?.machine.settings.keyRules.rules);
     const areEqual = (): boolean => new Set(hosts.map(rulesOf)).size === 1;
     await this.runFor(SETTLE_MS, areEqual);
     if (areEqual()) await super.conclude(clocksJump);
@@ -110,6 +111,6 @@ function stateOf({ keyspace, slots, feeds, appliedIndex }: Machine): string {
     Array.from(table.walk(), (slot) => [table.keyAt(slot), table.expireAt(slot)]),
     [...table.freeSlots],
   ]);
-  const parts = [keyspace.touches.dump(appliedIndex), slots.dump(), feeds.dump()];
-  return JSON.stringify([digest, keyspace.totalBytes, layouts, parts]);
+  const components = [keyspace.touches.dump(appliedIndex), slots.dump(), feeds.dump()];
+  return JSON.stringify([digest, keyspace.totalBytes, layouts, components]);
 }

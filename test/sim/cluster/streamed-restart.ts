@@ -56,7 +56,7 @@ export class StreamedRestartRun extends BaseRun {
   }
 
   get #leader(): SimHost | undefined {
-    return this.#hosts.find(({ active }) => active?.parts?.core.membershipSettled);
+    return this.#hosts.find(({ active }) => active?.components?.core.membershipSettled);
   }
 
   /** A key rotation can still be changing the membership when a write returns. */
@@ -109,9 +109,9 @@ export class StreamedRestartRun extends BaseRun {
   }
 
   async #expectBoundedCatchUp(follower: SimHost): Promise<void> {
-    const { core } = (await this.#awaitLeader()).active!.parts!;
+    const { core } = (await this.#awaitLeader()).active!.components!;
     await until(this.#context, 'a member does not restart', () => follower.active !== null);
-    const { applier, machine } = follower.active!.parts!;
+    const { applier, machine } = follower.active!.components!;
     // Applying takes no simulated time, so a slow state machine is modelled by a pause.
     const { run } = applier;
     applier.run = () => true;
@@ -143,7 +143,7 @@ export class StreamedRestartRun extends BaseRun {
   }
 
   #expectStreamed(host: SimHost, keys: string): void {
-    const { core } = host.active!.parts!;
+    const { core } = host.active!.components!;
     expect(
       core.lastIndex - core.firstIndex < this.#entriesMax,
       'a restart holds the whole log in memory',
@@ -160,5 +160,5 @@ export class StreamedRestartRun extends BaseRun {
 }
 
 function memberKeys({ active }: SimHost): string {
-  return active!.parts!.core.membership.roster.members.map(({ key }) => key).join();
+  return active!.components!.core.membership.roster.members.map(({ key }) => key).join();
 }

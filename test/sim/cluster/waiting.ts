@@ -82,7 +82,7 @@ export class WaitingClients implements FeatureClients {
 
   /** A list that is not empty; '' if there is none. */
   #nonEmptyList(): string {
-    const machine = this.#simulation.leaderHost()?.active?.parts?.machine;
+    const machine = this.#simulation.leaderHost()?.active?.components?.machine;
     const database = machine?.keyspace.database(0);
     return this.#lists.find((list) => database?.has(list, 0) === true) ?? '';
   }

@@ -66,9 +66,9 @@ export class Zones implements FeatureClients {
     if (replica !== undefined) this.#simulation.fail(`Z1 the replica ${replica.id} votes`);
   }
 
-  #checkReplacement({ parts }: SimProcess): void {
+  #checkReplacement({ components }: SimProcess): void {
     const simulation = this.#simulation;
-    const { voters, outgoing } = parts!.core.membership;
+    const { voters, outgoing } = components!.core.membership;
     const added = voters.find((id) => !outgoing.includes(id))!;
     this.#replacements++;
     if (this.#nodeOf(added).isReplica) simulation.fail(`Z1 the replica ${added} is promoted`);
@@ -94,11 +94,11 @@ export class Zones implements FeatureClients {
     const { replication, nodes } = this.#layout;
     const wanted = Math.min(replication, nodes.filter(({ isReplica }) => !isReplica).length);
     const isSettled = (): boolean => {
-      const core = simulation.leaderHost()?.process?.parts?.core;
+      const core = simulation.leaderHost()?.process?.components?.core;
       if (!core?.membershipSettled) return false;
       const { voters } = core.membership;
       const { priority } = this.#nodeOf(core.id);
-      const follows = ({ active }: SimHost): boolean => active?.parts?.core.leader === core.id;
+      const follows = ({ active }: SimHost): boolean => active?.components?.core.leader === core.id;
       const isHighest = voters.every((id) => this.#nodeOf(id).priority <= priority);
       const isVoter = voters.includes(core.id);
       return voters.length === wanted && isVoter && isHighest && simulation.hosts.every(follows);

@@ -29,8 +29,9 @@ export const MAY_IMPORT: Readonly<Record<string, string>> = {
   'store/storage': 'base platform',
   'store/backup': 'base platform store/storage',
   'store/peer': 'base platform store/raft/messages store/raft/membership-json store/raft/timeline',
-  'store/replica': `store/supervision ${BELOW_REPLICA}`,
-  'store/supervision': `store/member/assemble store/replica ${BELOW_REPLICA}`,
+  'store/replica': BELOW_REPLICA,
+  'store/supervision': `store/replica/node store/replica/observer store/replica/group store/raft store/peer
+    store/settings store/storage/stable-state store/machine/origins ${SHARED}`,
   'store/offline': `store/replica ${BELOW_REPLICA}`,
   'store/member': `store/replica store/supervision store/offline ${BELOW_REPLICA}`,
   'store/server': `store/resp store/commands store/keyspace store/machine/machine
@@ -40,7 +41,7 @@ export const MAY_IMPORT: Readonly<Record<string, string>> = {
     store/storage/rdb/migrated-value store/replica/group store/backup store/settings ${SHARED}`,
   'store/metrics': `store/server/server store/server/info/process store/server/info/sections
     store/server/sharding/cluster-view store/replica/group service base platform observe`,
-  'store/discovery': `store/replica store/settings client/connection ${SHARED}`,
+  'store/discovery': `store/member store/settings client/connection ${SHARED}`,
   programs: `store/ gateway mail/routes mail/diagnostics client/ service ${SHARED}`,
   'programs/cluster': `cli ${SHARED}`,
   'client/platform': 'base platform',
@@ -77,7 +78,6 @@ export const MAY_IMPORT: Readonly<Record<string, string>> = {
 /** Additional allowed imports, by path prefix. */
 const EXCEPTIONS: Readonly<Record<string, string>> = {
   'store/storage/rdb/': 'store/keyspace',
-  'store/discovery/': 'store/member',
   'store/storage/foreign-data': 'store/keyspace',
   // The library embeds an SMTP node.
   'mail/shared-mail': 'mail/node',

@@ -278,6 +278,30 @@ describe('the simulated part of mail/', () => {
   });
 });
 
+describe('the data path', () => {
+  const under = (folder: string) => src.filter(({ path }) => path.startsWith(folder));
+
+  it('shows supervision only its node, its observer and the types of its status', () => {
+    const wrong = (specifier: string): boolean =>
+      /\/replica\/(?!(?:node|observer|group)\.js$)/.test(specifier);
+    expect(importViolations(under('src/store/supervision/'), wrong)).toEqual([]);
+  });
+
+  it('gives no component more than twelve collaborators', () => {
+    const declaration = /^export interface (\w+Deps)\b([^{]*)\{$(.*?)^\}/gms;
+    const all = under('src/store/replica/').flatMap(({ text }) => [...text.matchAll(declaration)]);
+    const wrong = all.filter(([, , heritage = '', fields = '']) => {
+      // Any other base type would hide collaborators from this count.
+      if (!/^\s*(?:extends Pick<\s*GroupContext,[^>]*>\s*)?$/.test(heritage)) return true;
+      const picked = heritage.match(/'(?!nodeId)\w+'/g) ?? [];
+      const named = fields.match(/^ {2}readonly \w+\??: (?!(?:number|string|boolean);)/gm) ?? [];
+      return picked.length + named.length > 12;
+    });
+    expect(all.length).toBeGreaterThan(20);
+    expect(wrong.map(([, name]) => name)).toEqual([]);
+  });
+});
+
 describe('command properties', () => {
   const names = new Set(allCommands.rows.map((row) => row.name));
 

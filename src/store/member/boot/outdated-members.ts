@@ -29,34 +29,33 @@ type MemberLevels = Pick<MemberIdentity, 'level' | 'maxLevel'>;
 /** Resolves with null if the member does not answer. */
 type LevelProbe = (member: MemberAddress) => Promise<MemberLevels | null>;
 
-export interface OutdatedMembersParts
-  extends Pick<MemberOptions, 'config' | 'platform' | 'logger'> {
+export interface OutdatedMembersDeps extends Pick<MemberOptions, 'config' | 'platform' | 'logger'> {
   readonly isCancelled: () => boolean;
 }
 
 /** Call before the directories are opened, because that converts the data of 0.1.0. */
-export async function refuseFirstRelease(parts: OutdatedMembersParts): Promise<void> {
-  const { config, platform } = parts;
+export async function refuseFirstRelease(deps: OutdatedMembersDeps): Promise<void> {
+  const { config, platform } = deps;
   const { disk } = platform;
   if ((await oldestFormatIn(disk, `${config.dataDir}/${AOF_DIRECTORY}`)) !== FIRST_FORMAT) return;
   const { newest } = await new SealFile(disk, config.raftDataDir).scan();
   const stored = addressesOf(parseRoster(newest?.state.membership ?? null));
-  await awaitShutdown(parts, stored, (member) => probeFirstRelease(member, platform));
+  await awaitShutdown(deps, stored, (member) => probeFirstRelease(member, platform));
 }
 
 /** Call before this node listens or dials. `self` has the level of its data. */
 export function refuseOutdatedMembers(
-  parts: OutdatedMembersParts,
+  deps: OutdatedMembersDeps,
   members: readonly MemberAddress[],
   self: MemberIdentity,
   net: PeerNet,
 ): Promise<void> {
-  return awaitShutdown(parts, members, (member) => probe(member, self, net, parts.platform.clock));
+  return awaitShutdown(deps, members, (member) => probe(member, self, net, deps.platform.clock));
 }
 
 /** Rejects with E_UPGRADE if an outdated member keeps running. */
 async function awaitShutdown(
-  { config, platform: { clock }, logger, isCancelled }: OutdatedMembersParts,
+  { config, platform: { clock }, logger, isCancelled }: OutdatedMembersDeps,
   stored: readonly MemberAddress[],
   levelsOf: LevelProbe,
 ): Promise<void> {

@@ -2,7 +2,7 @@
 // snapshot of a new cluster under the new ID. An interrupted rename starts over.
 
 import { Machine } from '../../machine/machine.js';
-import { loadOwnData, luaOf } from '../../offline/directory-data.js';
+import { loadDirectoryData, luaOf } from '../../offline/directory-data.js';
 import { writeFirstSnapshot } from '../../offline/first-snapshot.js';
 import type { MemberOptions } from '../../replica/group-context.js';
 import { withValueFile } from '../../replica/open-value-file.js';
@@ -49,7 +49,7 @@ export async function renameIfNeeded(options: MemberOptions, stable: StableStore
     } as const;
     const clusterId = entropy.uuid();
     await withValueFile(machine.keyspace, platform, dataDir, async () => {
-      await loadOwnData({ platform, skipEntry, logger }, data, machine);
+      await loadDirectoryData({ platform, skipEntry, logger }, data, machine);
       await writeFirstSnapshot(machine, { nodeId, clusterId, store, stable, now: clock.now() });
     });
     await stable.rename(nodeId);

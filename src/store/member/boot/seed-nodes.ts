@@ -17,7 +17,7 @@ const BOOTSTRAP_ADVICE =
   'a bootstrap node that lists seed nodes only joins them; if the cluster does not exist yet, ' +
   'start this node once with an empty -raft-seed-nodes=';
 
-export interface SeedNodesParts {
+export interface SeedNodesDeps {
   readonly config: Config;
   readonly profile: MemberProfile;
   readonly clock: Clock;
@@ -53,15 +53,15 @@ function isOwnApi({ host, port }: Endpoint, config: Config): boolean {
 }
 
 export class SeedNodes {
-  readonly #parts: SeedNodesParts;
+  readonly #deps: SeedNodesDeps;
   readonly #keys = new PasswordKeys();
   #retryTimer: Timer | null = null;
   #stopped = false;
   /** The last problem logged, to suppress repeats. */
   #lastProblem = '';
 
-  constructor(parts: SeedNodesParts) {
-    this.#parts = parts;
+  constructor(deps: SeedNodesDeps) {
+    this.#deps = deps;
     void this.#tryAllSeeds();
   }
 
@@ -71,9 +71,9 @@ export class SeedNodes {
   }
 
   async #tryAllSeeds(): Promise<void> {
-    if (this.#parts.isMember()) return;
+    if (this.#deps.isMember()) return;
     const problems: string[] = [];
-    for (const seed of this.#parts.config.raftSeedNodes) {
+    for (const seed of this.#deps.config.raftSeedNodes) {
       const name = formatEndpoint(seed);
       try {
         for (const place of await resolveTargets(seed.host, seed.port)) {
@@ -88,12 +88,12 @@ export class SeedNodes {
     }
     if (this.#stopped) return;
     this.#logProblem(problems.join('; '));
-    this.#retryTimer = this.#parts.clock.after(RETRY_DELAY_MS, () => void this.#tryAllSeeds());
+    this.#retryTimer = this.#deps.clock.after(RETRY_DELAY_MS, () => void this.#tryAllSeeds());
   }
 
   /** Rejects if the cluster does not add this node. */
   async #requestJoin(place: HttpTarget): Promise<void> {
-    const { config, profile, entropy, key, invited } = this.#parts;
+    const { config, profile, entropy, key, invited } = this.#deps;
     const seed = new SeedNode(place, config, entropy, this.#keys);
     const members = JSON.parse(await seed.ask('GET', '/v1/cluster/members', '')) as MemberKey[];
     const keys = members.map((member) => member.key);
@@ -111,7 +111,7 @@ export class SeedNodes {
   #logProblem(problem: string): void {
     if (problem === this.#lastProblem) return;
     this.#lastProblem = problem;
-    const { config, logger } = this.#parts;
+    const { config, logger } = this.#deps;
     const advice = config.raftBootstrap ? { next: BOOTSTRAP_ADVICE } : {};
     logger.warn('No seed node has accepted this node yet', { problem, ...advice });
   }

@@ -1,6 +1,6 @@
 // Determines a node's initial members from its log, its configuration or an invitation, and
 // otherwise starts it alone. The result is stored for later starts. If a single-node cluster is
-// restarted with peers, own-cluster.ts decides who joins whom.
+// restarted with peers, cluster-expansion.ts decides who joins whom.
 
 import { formatEndpoint } from '../../../config/endpoint.js';
 import type { Logger } from '../../../observe/logger.js';

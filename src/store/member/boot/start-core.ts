@@ -62,7 +62,7 @@ export function electionTicksOf(config: Config): number {
   return Math.ceil(config.raftElectionTimeout / tickMsOf(config));
 }
 
-export interface CoreParts {
+export interface CoreDeps {
   readonly config: Config;
   readonly limits: ReplicationLimits;
   readonly platform: Platform;
@@ -72,8 +72,8 @@ export interface CoreParts {
   readonly firstRoster: (membership: Membership) => Roster;
 }
 
-export function startCore(parts: CoreParts): RaftCore<LoggedRecord> {
-  const { config, limits, platform, opened, settled, maker, firstRoster } = parts;
+export function startCore(deps: CoreDeps): RaftCore<LoggedRecord> {
+  const { config, limits, platform, opened, settled, maker, firstRoster } = deps;
   const { hardState, applied, entries, uuid } = opened;
   const admission = settled.joining ? 'joining' : opened.admission;
   const voters = settled.joining ? [] : settled.members.map(({ id }) => id);

@@ -12,7 +12,7 @@ import type { LoggedRecord } from '../../base/log-entry.js';
 import type { Machine } from '../../machine/machine.js';
 import type { RaftCore } from '../../raft/core.js';
 
-export interface LagMonitorParts {
+export interface LagMonitorDeps {
   readonly core: Pick<RaftCore<LoggedRecord>, 'leader' | 'role' | 'lastIndex' | 'readIndex'>;
   readonly machine: Pick<Machine, 'appliedIndex'>;
   readonly clock: Pick<Clock, 'monotonic'>;
@@ -42,7 +42,7 @@ const PROBE_TIMEOUT_MS = 2000;
 type LagState = 'level' | 'unsure' | 'behind';
 
 export class LagMonitor {
-  readonly #parts: LagMonitorParts;
+  readonly #deps: LagMonitorDeps;
   #state: LagState = 'unsure';
   /** When a leader was last known at the beginning of a turn, monotonic ms. */
   #leaderSeenAt = Number.NEGATIVE_INFINITY;
@@ -57,8 +57,8 @@ export class LagMonitor {
   #stateEnteredAt = 0;
   #lastIndexAtProbe = 0;
 
-  constructor(parts: LagMonitorParts) {
-    this.#parts = parts;
+  constructor(deps: LagMonitorDeps) {
+    this.#deps = deps;
   }
 
   /** True while the member is lagging and refuses clients. */
@@ -73,7 +73,7 @@ export class LagMonitor {
 
   /** To be called at the beginning of each turn, before writes are given to the leader. */
   turn(now: number, isQuiet = false): void {
-    const { core } = this.#parts;
+    const { core } = this.#deps;
     this.#catchUpMs += Math.min(now - this.#lastTurnAt, TURN_MS_MAX);
     this.#lastTurnAt = now;
     if (core.leader === '') return;
@@ -93,7 +93,7 @@ export class LagMonitor {
   /** Handles a probe's result. `index` is -1 if the probe was refused. */
   answered(probeId: number, index: number): void {
     if (probeId !== this.#probeId) return;
-    const now = this.#parts.clock.monotonic();
+    const now = this.#deps.clock.monotonic();
     if (index < 0) {
       this.#probeAt = now + PROBE_RETRY_MS;
       return;
@@ -112,12 +112,12 @@ export class LagMonitor {
 
   /** True if no probe is needed: the member is caught up, and leads or has no new entries. */
   get #canSkipProbe(): boolean {
-    const { role, lastIndex } = this.#parts.core;
+    const { role, lastIndex } = this.#deps.core;
     return this.#state === 'level' && (role === 'leader' || lastIndex === this.#lastIndexAtProbe);
   }
 
   #sendProbe(now: number): void {
-    const { core } = this.#parts;
+    const { core } = this.#deps;
     this.#targetIndex = 0;
     this.#probeAt = now + PROBE_TIMEOUT_MS;
     this.#lastIndexAtProbe = core.lastIndex;
@@ -125,7 +125,7 @@ export class LagMonitor {
   }
 
   #checkProgress(now: number): void {
-    const { core, machine } = this.#parts;
+    const { core, machine } = this.#deps;
     const limitMs = this.#state === 'unsure' ? UNSURE_MS_MAX : BEHIND_MS;
     // A leader never counts as lagging, because no other member could serve its clients sooner.
     if (machine.appliedIndex >= this.#targetIndex || core.role === 'leader') {
@@ -140,14 +140,14 @@ export class LagMonitor {
   }
 
   #markBehind(now: number): void {
-    const { logger, onBehind } = this.#parts;
+    const { logger, onBehind } = this.#deps;
     logger.warn('This member is lagging; refusing clients until it has caught up');
     this.#enterState('behind', now);
     onBehind();
   }
 
   #markCaughtUp(now: number): void {
-    const { logger, schedule } = this.#parts;
+    const { logger, schedule } = this.#deps;
     const ms = Math.round(now - this.#stateEnteredAt);
     if (this.#state === 'behind') logger.info('Caught up: clients are served again', { ms });
     this.#enterState('level', now);

@@ -6,7 +6,7 @@
 
 import type { Clock } from '../../../platform/time/clock.js';
 
-export interface StalenessParts {
+export interface StalenessDeps {
   readonly core: { readonly leader: string; readIndex(id: number): void };
   readonly machine: { readonly appliedIndex: number };
   readonly clock: Pick<Clock, 'monotonic'>;
@@ -35,7 +35,7 @@ const STALL_MS = 100;
 export class Staleness {
   /** Called when the reads that got the verdict `unknown` should ask again. */
   onKnown: () => void = () => {};
-  readonly #parts: StalenessParts;
+  readonly #deps: StalenessDeps;
   #limitMs = 0;
   /** Oldest first. */
   #probes: Probe[] = [];
@@ -47,8 +47,8 @@ export class Staleness {
   #graceUntil = Number.NEGATIVE_INFINITY;
   #hasWaiters = false;
 
-  constructor(parts: StalenessParts) {
-    this.#parts = parts;
+  constructor(deps: StalenessDeps) {
+    this.#deps = deps;
   }
 
   /** 0 allows any staleness, and stops the probes. */
@@ -59,16 +59,16 @@ export class Staleness {
   set limitMs(limitMs: number) {
     if (limitMs === this.#limitMs) return;
     this.#limitMs = limitMs;
-    this.#graceUntil = this.#parts.clock.monotonic() + GRACE_MS;
+    this.#graceUntil = this.#deps.clock.monotonic() + GRACE_MS;
   }
 
   verdict(): StalenessVerdict {
-    const now = this.#parts.clock.monotonic();
+    const now = this.#deps.clock.monotonic();
     if (now - this.#freshAsOf <= this.#limitMs) return 'fresh';
     this.#updateFreshness();
     if (now - this.#freshAsOf <= this.#limitMs) return 'fresh';
     this.#noteStall(now);
-    if (now >= this.#graceUntil || this.#parts.core.leader === '') return 'stale';
+    if (now >= this.#graceUntil || this.#deps.core.leader === '') return 'stale';
     this.#hasWaiters = true;
     return 'unknown';
   }
@@ -95,7 +95,7 @@ export class Staleness {
   }
 
   #sendProbeIfDue(now: number): void {
-    const { core } = this.#parts;
+    const { core } = this.#deps;
     const intervalMs = Math.min(this.#limitMs / PROBES_PER_LIMIT, INTERVAL_MS_MAX);
     if (now - this.#probedAt < intervalMs || core.leader === '') return;
     this.#probedAt = now;
@@ -106,7 +106,7 @@ export class Staleness {
   }
 
   #updateFreshness(): void {
-    const { appliedIndex } = this.#parts.machine;
+    const { appliedIndex } = this.#deps.machine;
     const last = this.#probes.findLastIndex(({ index }) => index <= appliedIndex);
     if (last < 0) return;
     this.#freshAsOf = this.#probes[last]!.sentAt;

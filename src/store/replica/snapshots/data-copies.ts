@@ -7,12 +7,17 @@ import type { DataCopy, LogCopy } from '../../backup/copy.js';
 import type { SnapshotFile } from '../../storage/log-store.js';
 import { readAux } from '../../storage/rdb/aux-fields.js';
 import type { MembershipStatus } from '../group.js';
+import type { GroupContext } from '../group-context.js';
+import type { Integrity } from './integrity.js';
 import { MemberLog } from './log-copy.js';
-import type { SnapshotParts } from './snapshot-base.js';
-import type { OwnSnapshots } from './snapshotter.js';
+import type { SnapshotBase } from './snapshot-base.js';
+import type { Snapshotter } from './snapshotter.js';
 
-export interface DataCopiesParts extends SnapshotParts {
-  readonly own: OwnSnapshots;
+export interface DataCopiesDeps
+  extends Pick<GroupContext, 'nodeId' | 'machine' | 'store' | 'disk' | 'clock'> {
+  readonly base: SnapshotBase;
+  readonly integrity: Integrity;
+  readonly snapshotter: Snapshotter;
   readonly status: () => MembershipStatus;
   /** Version of this program. */
   readonly program: string;
@@ -22,10 +27,10 @@ export interface DataCopiesParts extends SnapshotParts {
 const CHUNK_BYTES = 512 * 1024;
 
 export class DataCopies {
-  readonly #parts: DataCopiesParts;
+  readonly #deps: DataCopiesDeps;
 
-  constructor(parts: DataCopiesParts) {
-    this.#parts = parts;
+  constructor(deps: DataCopiesDeps) {
+    this.#deps = deps;
   }
 
   /** Opens the log after index `stored`, for archiving. */
@@ -35,14 +40,14 @@ export class DataCopies {
 
   /** Rejects if this member's data is wrong or is being replaced, or if a snapshot fails. */
   async begin(): Promise<DataCopy> {
-    const { store, own, integrity, base, disk, nodeId } = this.#parts;
+    const { store, snapshotter, integrity, base, disk, nodeId } = this.#deps;
     for (;;) {
       if (integrity.quarantined || base.adopting || base.closed) {
         throw new OperationalError('E_NO_COPY', `the data of ${nodeId} is being replaced`);
       }
       const { snapshot } = store;
-      if (snapshot === null || own.digestAt(snapshot.index) === '') {
-        await own.renew();
+      if (snapshot === null || snapshotter.digestAt(snapshot.index) === '') {
+        await snapshotter.renew();
         continue;
       }
       const log = this.#logAfter(snapshot.index);
@@ -59,7 +64,7 @@ export class DataCopies {
   }
 
   #logAfter(stored: number): MemberLog {
-    return new MemberLog({ ...this.#parts, uuid: () => this.#parts.status().uuid }, stored);
+    return new MemberLog({ ...this.#deps, uuid: () => this.#deps.status().uuid }, stored);
   }
 
   #createCopy(
@@ -68,9 +73,9 @@ export class DataCopies {
     file: DiskFile,
     log: MemberLog,
   ): DataCopy {
-    const { own, status, nodeId: node, program, machine } = this.#parts;
+    const { snapshotter, status, nodeId: node, program, machine } = this.#deps;
     const { appliedIndex: end } = machine;
-    const digest = own.digestAt(index);
+    const digest = snapshotter.digestAt(index);
     const { clusterId: cluster, timeline } = status();
     const member = { cluster, node, program };
     const by = timeline?.id

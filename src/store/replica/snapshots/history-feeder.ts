@@ -6,11 +6,11 @@ import { Pacer } from '../../platform/pacer.js';
 import type { BulkProgress } from '../../raft/types.js';
 import { HistoryReader } from '../../storage/log-history.js';
 import type { SnapshotPosition } from '../../storage/log-store.js';
+import type { GroupContext } from '../group-context.js';
 import { entryOf } from '../writes/core-entry.js';
-import type { SnapshotParts } from './snapshot-base.js';
 
-export type FeederParts = Pick<
-  SnapshotParts,
+export type FeederDeps = Pick<
+  GroupContext,
   'nodeId' | 'core' | 'store' | 'links' | 'disk' | 'clock'
 >;
 
@@ -42,11 +42,11 @@ export type FeedOutcome = 'done' | 'silent' | 'cannot';
  * rejects.
  */
 export async function feedHistory(
-  parts: FeederParts,
+  deps: FeederDeps,
   peer: string,
   taken: SnapshotPosition | null,
 ): Promise<FeedOutcome> {
-  const { core, store, disk, clock, links } = parts;
+  const { core, store, disk, clock, links } = deps;
   const begun = core.bulkProgress(peer);
   if (begun === null) return 'done';
   if (!links.isUp(peer)) return 'silent';
@@ -58,7 +58,7 @@ export async function feedHistory(
   const cheap = instead <= Math.max(SMALL_LOG_BYTES, store.snapshot?.bytes ?? 0);
   if (!cheap && taken === null) return 'cannot';
   try {
-    return await new HistoryFeed(parts, peer, reader, begun, taken).run();
+    return await new HistoryFeed(deps, peer, reader, begun, taken).run();
   } catch {
     // A file was removed meanwhile or is damaged: the snapshot still works.
     return 'cannot';
@@ -73,7 +73,7 @@ function firstToSend({ hint, base }: BulkProgress): number {
 }
 
 class HistoryFeed {
-  readonly #parts: FeederParts;
+  readonly #deps: FeederDeps;
   readonly #peer: string;
   readonly #reader: HistoryReader;
   readonly #peerSnapshot: SnapshotPosition | null;
@@ -91,13 +91,13 @@ class HistoryFeed {
   #sentAt = 0;
 
   constructor(
-    parts: FeederParts,
+    deps: FeederDeps,
     peer: string,
     reader: HistoryReader,
     begun: BulkProgress,
     taken: SnapshotPosition | null,
   ) {
-    this.#parts = parts;
+    this.#deps = deps;
     this.#peer = peer;
     this.#reader = reader;
     this.#peerSnapshot = taken;
@@ -105,11 +105,11 @@ class HistoryFeed {
     this.#nextIndex = firstToSend(begun);
     this.#matchIndex = begun.match;
     this.#refusals = begun.refusals;
-    this.#progressAt = parts.clock.monotonic();
+    this.#progressAt = deps.clock.monotonic();
   }
 
   async run(): Promise<FeedOutcome> {
-    const { core, clock, links } = this.#parts;
+    const { core, clock, links } = this.#deps;
     for (;;) {
       const progress = core.bulkProgress(this.#peer);
       if (progress === null || progress.term !== this.#term) return 'done';
@@ -133,7 +133,7 @@ class HistoryFeed {
 
   /** Returns the time since the peer's last answer, ms. */
   #handleProgress({ match, hint, refusals }: BulkProgress): number {
-    const now = this.#parts.clock.monotonic();
+    const now = this.#deps.clock.monotonic();
     if (match > this.#matchIndex) {
       this.#matchIndex = match;
       this.#progressAt = this.#sentAt = now;
@@ -178,7 +178,7 @@ class HistoryFeed {
     const records = await this.#reader.read(next, base, APPEND_BYTES);
     const last = records.at(-1)?.record;
     if (prevTerm === null || last === undefined) return false;
-    const { core, links, nodeId } = this.#parts;
+    const { core, links, nodeId } = this.#deps;
     const progress = core.bulkProgress(this.#peer);
     // If the peer refused an append during the disk read, handle that before sending more.
     const moved = progress === null || progress.refusals !== this.#refusals;
@@ -195,7 +195,7 @@ class HistoryFeed {
     });
     links.flush();
     const bytes = records.reduce((sum, record) => sum + record.bytes.length, 0);
-    this.#sentAt = this.#parts.clock.monotonic();
+    this.#sentAt = this.#deps.clock.monotonic();
     this.#inFlight.push({ first: next, last: last.index, bytes });
     this.#nextIndex = last.index + 1;
     this.#prevTerm = last.term;

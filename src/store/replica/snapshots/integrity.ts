@@ -22,13 +22,14 @@ const SNAPSHOT_REQUEST_INTERVAL_MS = 1000;
 /** Maximum interval between snapshot requests while mail bodies are missing. */
 const INCOMPLETE_REQUEST_INTERVAL_MS_MAX = 30_000;
 
-export interface IntegrityParts extends GroupContext {
+export interface IntegrityDeps
+  extends Pick<GroupContext, 'nodeId' | 'core' | 'store' | 'links' | 'clock' | 'logger'> {
   /** The quarantine has begun: fail the requests clients are waiting on. */
   readonly onQuarantine: () => void;
 }
 
 export class Integrity {
-  readonly #parts: IntegrityParts;
+  readonly #deps: IntegrityDeps;
   readonly #comparison: DigestComparison;
   #quarantineReason = '';
   /** The index at which the quarantine began. */
@@ -45,9 +46,9 @@ export class Integrity {
   /** Callbacks waiting for a verdict, by checkpoint index. */
   readonly #verdictWaiters = new Map<number, (verdict: DigestVerdict) => void>();
 
-  constructor(parts: IntegrityParts) {
-    this.#parts = parts;
-    this.#comparison = new DigestComparison(parts.nodeId);
+  constructor(deps: IntegrityDeps) {
+    this.#deps = deps;
+    this.#comparison = new DigestComparison(deps.nodeId);
   }
 
   /** True while clients cannot be served from this member's data. */
@@ -61,7 +62,7 @@ export class Integrity {
       // Missing mail bodies have their own status fields and alert.
       quarantine: this.#isIncomplete ? '' : this.#quarantineReason,
       checkpoint,
-      digest: this.#comparison.digestOf(this.#parts.nodeId, checkpoint) ?? '',
+      digest: this.#comparison.digestOf(this.#deps.nodeId, checkpoint) ?? '',
       verdict: this.#verdict(checkpoint),
       mismatches: this.#mismatches,
       splits: this.#splitVerdictCount,
@@ -74,14 +75,14 @@ export class Integrity {
    */
   compare(index: number, digest: string, walkMs: number): Promise<DigestVerdict> {
     assert(this.#verdictWaiters.size === 0, 'one snapshot waits for a verdict at a time');
-    this.#comparison.note(this.#parts.nodeId, index, digest);
+    this.#comparison.note(this.#deps.nodeId, index, digest);
     for (const id of this.#otherMembers()) this.#sendDigest(id, index);
     this.#actOnVerdict(index);
     const verdict = this.#verdict(index);
     if (verdict !== 'open') return Promise.resolve(verdict);
     return new Promise((resolve) => {
       const limitMs = DIGEST_WAIT_MS + walkMs;
-      const limit = this.#parts.clock.after(limitMs, () => this.#resolveWaiter(index, 'open'));
+      const limit = this.#deps.clock.after(limitMs, () => this.#resolveWaiter(index, 'open'));
       this.#verdictWaiters.set(index, (found) => {
         limit.cancel();
         resolve(found);
@@ -95,9 +96,9 @@ export class Integrity {
   }
 
   onDigest(from: string, { index, digest, wanted }: DigestMessage): void {
-    const members = allMembers(this.#parts.core.membership);
+    const members = allMembers(this.#deps.core.membership);
     if (!members.includes(from)) return;
-    this.#comparison.forget((id) => id === this.#parts.nodeId || members.includes(id));
+    this.#comparison.forget((id) => id === this.#deps.nodeId || members.includes(id));
     this.#comparison.note(from, index, digest);
     if (wanted) this.#sendDigest(from, index);
     this.#actOnVerdict(index);
@@ -110,7 +111,7 @@ export class Integrity {
 
   /** Called often: in quarantine, asks a member for its snapshot. */
   poll(): void {
-    const { core, links, clock, store } = this.#parts;
+    const { core, links, clock, store } = this.#deps;
     if (!core.quarantined || clock.monotonic() < this.#nextRequestAt) return;
     const steps = this.#isIncomplete ? this.#snapshotRequests + 1 : 1;
     const ms = Math.min(steps * SNAPSHOT_REQUEST_INTERVAL_MS, INCOMPLETE_REQUEST_INTERVAL_MS_MAX);
@@ -131,7 +132,7 @@ export class Integrity {
 
   /** Enters quarantine to replace incomplete data with a leader's snapshot at `index` or later. */
   replaceData(reason: string, index: number): void {
-    const { logger } = this.#parts;
+    const { logger } = this.#deps;
     logger.warn("Replacing this member's data with the leader's snapshot", { reason });
     this.#isIncomplete = true;
     this.#snapshotRequests = 0;
@@ -142,32 +143,32 @@ export class Integrity {
   rebuilt(until: number): void {
     assert(this.quarantined, 'only quarantined data is rebuilt');
     this.#quarantineEndIndex = Math.max(this.#quarantineEndIndex, until);
-    this.#comparison.forget((id) => id !== this.#parts.nodeId);
+    this.#comparison.forget((id) => id !== this.#deps.nodeId);
   }
 
   /** Returns true if this ends the quarantine. */
   applied(index: number): boolean {
     if (this.#quarantineEndIndex === 0 || index < this.#quarantineEndIndex) return false;
-    assert(!this.#parts.core.quarantined, 'clients are served only after the data is replaced');
+    assert(!this.#deps.core.quarantined, 'clients are served only after the data is replaced');
     this.#quarantineEndIndex = 0;
     this.#quarantineReason = '';
-    this.#parts.logger.warn('Quarantine over: the data matches the quorum again', { index });
+    this.#deps.logger.warn('Quarantine over: the data matches the quorum again', { index });
     return true;
   }
 
   #otherMembers(): string[] {
-    return allMembers(this.#parts.core.membership).filter((id) => id !== this.#parts.nodeId);
+    return allMembers(this.#deps.core.membership).filter((id) => id !== this.#deps.nodeId);
   }
 
   #verdict(index: number): DigestVerdict {
-    return this.#comparison.verdict(index, this.#parts.core.membership);
+    return this.#comparison.verdict(index, this.#deps.core.membership);
   }
 
   #sendDigest(to: string, index: number): void {
-    const digest = this.#comparison.digestOf(this.#parts.nodeId, index);
+    const digest = this.#comparison.digestOf(this.#deps.nodeId, index);
     if (digest === null) return;
     const wanted = this.#comparison.digestOf(to, index) === null;
-    this.#parts.links.sendFrame(to, encodeDigest({ index, digest, wanted }));
+    this.#deps.links.sendFrame(to, encodeDigest({ index, digest, wanted }));
   }
 
   #actOnVerdict(index: number): void {
@@ -186,7 +187,7 @@ export class Integrity {
   #reportSplit(index: number): void {
     this.#lastSplitIndex = index;
     this.#splitVerdictCount++;
-    this.#parts.logger.error(
+    this.#deps.logger.error(
       "The members' data differs and no majority agrees: it is unknown which data is right",
       { index, digests: this.#describeDigests(index) },
     );
@@ -195,7 +196,7 @@ export class Integrity {
   #enterQuarantine(index: number): void {
     this.#mismatches++;
     this.#isIncomplete = false;
-    this.#parts.logger.error(
+    this.#deps.logger.error(
       "QUARANTINE: this member's data differs from the majority's; refusing clients until the data is replaced",
       { index, digests: this.#describeDigests(index) },
     );
@@ -203,7 +204,7 @@ export class Integrity {
   }
 
   #beginQuarantine(index: number, reason: string): void {
-    const { core, onQuarantine } = this.#parts;
+    const { core, onQuarantine } = this.#deps;
     this.#quarantineReason = reason;
     this.#mismatchIndex = index;
     this.#nextRequestAt = 0;
@@ -212,7 +213,7 @@ export class Integrity {
   }
 
   #describeDigests(index: number): string {
-    const ids = allMembers(this.#parts.core.membership);
+    const ids = allMembers(this.#deps.core.membership);
     return ids.map((id) => `${id}=${this.#comparison.digestOf(id, index) ?? '?'}`).join(' ');
   }
 }

@@ -13,7 +13,7 @@ import { segmentHeader } from '../../storage/segment.js';
 import type { GroupContext } from '../group-context.js';
 import { SLICE_MS } from './snapshot-walk.js';
 
-export interface LogCopyParts extends Pick<GroupContext, 'store' | 'disk' | 'clock'> {
+export interface LogCopyDeps extends Pick<GroupContext, 'store' | 'disk' | 'clock'> {
   readonly machine: Pick<Machine, 'appliedIndex'>;
   /** UUID of this member's data directory. */
   readonly uuid: () => string;
@@ -28,16 +28,16 @@ const DISK_WAIT_MS_MAX = 10_000;
 const POLL_MS = 5;
 
 export class MemberLog implements LogCopy {
-  readonly #parts: LogCopyParts;
+  readonly #deps: LogCopyDeps;
   readonly #reader: HistoryReader;
   /** The last archived index, and the time of the last progress. */
   #archivedIndex: number;
   #progressAt = 0;
   readonly #retentionHold: { readonly from: number };
 
-  constructor(parts: LogCopyParts, stored: number) {
-    const { store, disk, clock } = parts;
-    this.#parts = parts;
+  constructor(deps: LogCopyDeps, stored: number) {
+    const { store, disk, clock } = deps;
+    this.#deps = deps;
     this.#reader = new HistoryReader(disk, () => store.files, new Pacer(clock, SLICE_MS));
     this.#archivedIndex = stored;
     const neededFrom = (): number => this.#oldestNeededIndex();
@@ -51,14 +51,14 @@ export class MemberLog implements LogCopy {
   }
 
   get end(): number {
-    const { appliedIndex } = this.#parts.machine;
+    const { appliedIndex } = this.#deps.machine;
     if (appliedIndex === this.#archivedIndex) this.moved();
     return appliedIndex;
   }
 
   /** Records progress, which extends the retention of log segments. */
   moved(): void {
-    this.#progressAt = this.#parts.clock.monotonic();
+    this.#progressAt = this.#deps.clock.monotonic();
   }
 
   async log(after: LogPosition): Promise<CopiedSegment> {
@@ -73,24 +73,24 @@ export class MemberLog implements LogCopy {
     const isOther = known !== null && known !== after.term;
     if (isOther || records[0]!.record.term < after.term) throw logGapError(first);
     const { index, term, time } = records.at(-1)!.record;
-    const header = segmentHeader(first, this.#parts.uuid());
+    const header = segmentHeader(first, this.#deps.uuid());
     const bytes = Buffer.concat([header, ...records.map((record) => record.bytes)]);
     return { first, index, term, time, bytes };
   }
 
   close(): void {
-    this.#parts.store.copies.delete(this.#retentionHold);
+    this.#deps.store.copies.delete(this.#retentionHold);
     void this.#reader.close();
   }
 
   #oldestNeededIndex(): number {
-    const isUsed = this.#parts.clock.monotonic() - this.#progressAt < RETENTION_MS_MAX;
+    const isUsed = this.#deps.clock.monotonic() - this.#progressAt < RETENTION_MS_MAX;
     return isUsed ? this.#archivedIndex : Number.POSITIVE_INFINITY;
   }
 
   /** Reads at least one record, or rejects with E_LOG_GAP. */
   async #readRecords(first: number): Promise<readonly LoggedRecord[]> {
-    const { machine, clock } = this.#parts;
+    const { machine, clock } = this.#deps;
     const records: LoggedRecord[] = [];
     let bytes = 0;
     const more = async (): Promise<boolean> => {

@@ -2,17 +2,17 @@
 // cheaper, and otherwise the newest snapshot. If either is corrupt, it takes a new snapshot. Each
 // member has at most one stream.
 
-import type { AuthenticatedPeer, HandshakeRefusal, MemberIdentity } from '../../peer/handshake.js';
-import type { MemberAddress } from '../../peer/links.js';
 import { Pacer } from '../../platform/pacer.js';
 import { waitUntil } from '../../platform/wait-until.js';
 import type { SnapshotFile, SnapshotPosition } from '../../storage/log-store.js';
 import { verifyRdb } from '../../storage/rdb/reader.js';
+import type { GroupContext } from '../group-context.js';
 import { feedHistory } from './history-feeder.js';
-import type { SnapshotParts } from './snapshot-base.js';
-import { sendSnapshot } from './snapshot-sender.js';
+import type { Integrity } from './integrity.js';
+import type { SnapshotBase } from './snapshot-base.js';
+import { type SendOptions, sendSnapshot } from './snapshot-sender.js';
 import { REST_MS, SLICE_MS } from './snapshot-walk.js';
-import type { OwnSnapshots } from './snapshotter.js';
+import type { Snapshotter } from './snapshotter.js';
 
 /** For this long after receiving a snapshot, a member is sent the log instead of another one. */
 const CATCH_UP_MS = 60_000;
@@ -21,18 +21,23 @@ const INSTALL_MS_MAX = 10_000;
 /** Minimum interval between snapshots taken because the log is unreadable. */
 const RENEW_INTERVAL_MS = 10_000;
 
-export interface ServedSnapshotParts extends SnapshotParts {
-  readonly own: OwnSnapshots;
+export interface ServedSnapshotDeps
+  extends Pick<
+    GroupContext,
+    'nodeId' | 'core' | 'store' | 'links' | 'disk' | 'clock' | 'logger' | 'schedule'
+  > {
+  readonly base: SnapshotBase;
+  readonly integrity: Integrity;
+  readonly snapshotter: Snapshotter;
   /** Bytes of a snapshot that are read and sent at a time. */
   readonly chunkBytes: number;
-  readonly self: () => MemberIdentity;
-  readonly addressOf: (id: string) => MemberAddress | null;
-  /** Returns a refusal, or null if the peer is authenticated. */
-  readonly checkMember: (member: AuthenticatedPeer) => HandshakeRefusal | null;
+  /** How to reach and authenticate a member; null if its address is unknown. */
+  readonly routeTo: (id: string) => Pick<SendOptions, 'to' | 'net' | 'self' | 'check'> | null;
+  readonly proposeCheckpoint: () => void;
 }
 
 export class ServedSnapshots {
-  readonly #parts: ServedSnapshotParts;
+  readonly #deps: ServedSnapshotDeps;
   /** Members in quarantine that are being sent a snapshot. */
   readonly #rebuildingPeers = new Set<string>();
   /**
@@ -47,16 +52,16 @@ export class ServedSnapshots {
   /** Earliest time for the next replacement snapshot, in monotonic ms. */
   #nextRenewalAt = Number.NEGATIVE_INFINITY;
 
-  constructor(parts: ServedSnapshotParts) {
-    this.#parts = parts;
-    parts.store.neededFrom = () => this.#oldestNeededIndex();
+  constructor(deps: ServedSnapshotDeps) {
+    this.#deps = deps;
+    deps.store.neededFrom = () => this.#oldestNeededIndex();
   }
 
   /** Leader: catches `peer` up, and reports the result to the core. */
   async sendTo(peer: string): Promise<void> {
-    const { core, base, logger, schedule } = this.#parts;
+    const { core, base, logger, schedule } = this.#deps;
     const taken = this.#snapshotAcceptedBy(peer);
-    const fed = await feedHistory(this.#parts, peer, taken);
+    const fed = await feedHistory(this.#deps, peer, taken);
     if (fed === 'done') {
       if (core.role === 'leader') logger.info('Member caught up from the log on disk', { peer });
       return;
@@ -73,11 +78,11 @@ export class ServedSnapshots {
 
   /** `peer` is in quarantine and needs a snapshot at `index` or later. */
   sendForRebuild(peer: string, index: number): void {
-    const { core, base, integrity, own } = this.#parts;
+    const { core, base, integrity, snapshotter } = this.#deps;
     if (this.#rebuildingPeers.has(peer) || integrity.quarantined) return;
     if ((base.meta?.index ?? 0) < index) {
-      own.hurry();
-      if (core.role === 'leader' && !own.running) own.proposeCheckpoint();
+      snapshotter.hurry();
+      if (core.role === 'leader' && !snapshotter.running) this.#deps.proposeCheckpoint();
       return;
     }
     this.#rebuildingPeers.add(peer);
@@ -86,26 +91,22 @@ export class ServedSnapshots {
 
   /** Streams the snapshot while `wanted()` holds. Resolves with true if `peer` accepted it. */
   async #streamSnapshot(peer: string, wanted: () => boolean): Promise<boolean> {
-    const { core, store, disk, net, clock, logger, self, chunkBytes, base } = this.#parts;
-    const { checkMember: check } = this.#parts;
-    const to = this.#parts.addressOf(peer);
+    const { core, store, disk, clock, logger, chunkBytes, base, routeTo } = this.#deps;
+    const route = routeTo(peer);
     const file = store.snapshot;
     const { meta } = base;
-    if (to === null || file === null || meta === null) return false;
+    if (route === null || file === null || meta === null) return false;
     // The base is being replaced: `meta` is still that of the old file.
     if (file.index !== meta.index) return false;
     const begin = { term: core.term, meta, bytes: file.bytes };
     const stream = (this.#latestStreamIds.get(peer) ?? 0) + 1;
     this.#latestStreamIds.set(peer, stream);
     const fault = await sendSnapshot({
-      to,
-      self,
-      check,
+      ...route,
       begin,
       path: file.path,
       chunkBytes,
       disk,
-      net,
       clock,
       wanted: () => !base.closed && wanted() && this.#latestStreamIds.get(peer) === stream,
     });
@@ -121,17 +122,17 @@ export class ServedSnapshots {
 
   /** Takes a snapshot now, because the next checkpoint may be far off. */
   #renew(peer: string): void {
-    const { clock, logger, own } = this.#parts;
-    own.hurry();
-    if (own.running || clock.monotonic() < this.#nextRenewalAt) return;
+    const { clock, logger, snapshotter } = this.#deps;
+    snapshotter.hurry();
+    if (snapshotter.running || clock.monotonic() < this.#nextRenewalAt) return;
     this.#nextRenewalAt = clock.monotonic() + RENEW_INTERVAL_MS;
     logger.warn('Member cannot catch up from the log on disk; taking a snapshot', { peer });
-    own.take(true).catch(() => {});
+    snapshotter.take(true).catch(() => {});
   }
 
   /** The snapshot of this node from which the member is catching up; null if there is none. */
   #snapshotAcceptedBy(peer: string): SnapshotPosition | null {
-    const { core, clock } = this.#parts;
+    const { core, clock } = this.#deps;
     const taken = this.#accepted.get(peer);
     if (taken === undefined || clock.monotonic() - taken.at > CATCH_UP_MS) return null;
     return (core.bulkProgress(peer)?.match ?? 0) >= taken.index ? taken : null;
@@ -139,7 +140,7 @@ export class ServedSnapshots {
 
   /** Waits for the peer to install the snapshot, so that the core does not request another. */
   async #awaitInstall(peer: string): Promise<void> {
-    const { core, clock } = this.#parts;
+    const { core, clock } = this.#deps;
     const { index } = this.#accepted.get(peer)!;
     const isInstalled = (): boolean => (core.bulkProgress(peer)?.match ?? index) >= index;
     await waitUntil(clock, INSTALL_MS_MAX, isInstalled);
@@ -147,14 +148,14 @@ export class ServedSnapshots {
 
   /** The oldest entry that a connected member lacks; Infinity unless this node is the leader. */
   #oldestNeededIndex(): number {
-    const { core, links } = this.#parts;
+    const { core, links } = this.#deps;
     const connected = core.status().peers.filter(({ id, alive }) => alive && links.isUp(id));
     return Math.min(...connected.map(({ match }) => match + 1));
   }
 
   /** Verifies a snapshot once after a failed transfer, and replaces it if it is corrupt. */
   async #verify(file: SnapshotFile): Promise<void> {
-    const { store, disk, clock, logger, base, own } = this.#parts;
+    const { store, disk, clock, logger, base, snapshotter } = this.#deps;
     if (this.#lastVerifiedFile === file || base.closed) return;
     this.#lastVerifiedFile = file;
     try {
@@ -164,7 +165,7 @@ export class ServedSnapshots {
       if (store.snapshot !== file || base.closed) return;
       const fields = { path: file.path, error: String(error) };
       logger.error('Snapshot on disk is damaged; taking a new snapshot', fields);
-      own.renew().catch(() => {});
+      snapshotter.renew().catch(() => {});
     }
   }
 }

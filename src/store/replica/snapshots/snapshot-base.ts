@@ -4,14 +4,6 @@
 
 import { assert } from '../../../base/assert.js';
 import type { SnapshotMeta } from '../../raft/types.js';
-import type { GroupContext } from '../group-context.js';
-import type { Integrity } from './integrity.js';
-
-/** Dependencies shared by the code that takes, sends and receives snapshots. */
-export interface SnapshotParts extends GroupContext {
-  readonly integrity: Integrity;
-  readonly base: SnapshotBase;
-}
 
 export class SnapshotBase {
   /** Metadata of the base snapshot, or null. It lags behind the store during a replacement. */
@@ -22,12 +14,19 @@ export class SnapshotBase {
   adopting = false;
   /** True after shutdown. No work may start, because a restarted node may own the files. */
   closed = false;
+  readonly #directory: { readonly isDeleted: boolean };
   #changeQueue: Promise<unknown> = Promise.resolve();
   #pendingChanges = 0;
 
   /** `meta` describes the snapshot found on disk. */
-  constructor(meta: SnapshotMeta | null) {
+  constructor(meta: SnapshotMeta | null, directory: { readonly isDeleted: boolean }) {
     this.meta = meta;
+    this.#directory = directory;
+  }
+
+  /** True if the data directory is gone, so that no file can replace the base. */
+  get isDeleted(): boolean {
+    return this.#directory.isDeleted;
   }
 
   get isChanging(): boolean {

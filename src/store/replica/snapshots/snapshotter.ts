@@ -15,7 +15,7 @@ import type { DiskSpace } from '../../storage/disk-space.js';
 import { linkDump } from '../../storage/dump-file.js';
 import type { SnapshotSink } from '../../storage/snapshot-sink.js';
 import type { KeyFile, PersistenceStatus, SnapshotBacklog } from '../group.js';
-import type { LagMonitor } from '../reads/lag-monitor.js';
+import type { GroupContext } from '../group-context.js';
 import type { Applier } from '../writes/applier.js';
 import {
   compactionHelps,
@@ -25,24 +25,25 @@ import {
   needsUndoSpace,
 } from './disk-pressure.js';
 import { EntryMemory } from './entry-memory.js';
+import type { Integrity } from './integrity.js';
 import { writeKeyFile } from './key-file.js';
-import type { SnapshotParts } from './snapshot-base.js';
+import type { SnapshotBase } from './snapshot-base.js';
 import type { SnapshotSchedule } from './snapshot-schedule.js';
 import { SnapshotWalk } from './snapshot-walk.js';
 import { UndoRetention } from './undo-retention.js';
 
-export interface OwnSnapshotParts extends SnapshotParts {
+export interface SnapshotterDeps
+  extends Pick<
+    GroupContext,
+    'core' | 'machine' | 'store' | 'disk' | 'clock' | 'logger' | 'schedule'
+  > {
+  readonly base: SnapshotBase;
+  readonly integrity: Integrity;
   readonly space: DiskSpace;
-  readonly directory?: { readonly isDeleted: boolean };
   readonly applier: Applier;
-  readonly lag: Pick<LagMonitor, 'behind'>;
   readonly due: SnapshotSchedule;
   /** Number of applied entries kept in memory for slightly lagging members. */
   readonly entriesKept: number;
-  /** Index of the entry that raised older data to the floor; 0 if none was applied. */
-  readonly raisedAt: () => number;
-  /** Leader: appends a checkpoint. Returns its index, or 0 if it cannot. */
-  readonly appendCheckpoint: () => number;
 }
 
 /** The snapshot is obsolete, because another member's data is replacing the local data. */
@@ -58,8 +59,8 @@ const NO_DATA_MESSAGE =
 /** The log ends with uncommitted entries at shutdown, so no final snapshot can replace it. */
 class UncommittedTailError extends Error {}
 
-export class OwnSnapshots {
-  readonly #parts: OwnSnapshotParts;
+export class Snapshotter {
+  readonly #deps: SnapshotterDeps;
   readonly #entryMemory: EntryMemory;
   readonly #undo: UndoRetention;
   /** The largest mass deletion between the base and the start of the latest snapshot. */
@@ -82,20 +83,17 @@ export class OwnSnapshots {
   #overheadBytes = 0;
   /** The running snapshot was started for lack of disk space. */
   #compacting = false;
-  /** The last checkpoint that this node appended as the leader. */
-  #lastCheckpoint = { index: 0, term: 0 };
 
-  constructor(parts: OwnSnapshotParts) {
-    this.#parts = parts;
-    this.#entryMemory = new EntryMemory(parts.core, parts.applier, parts.entriesKept);
+  constructor(deps: SnapshotterDeps) {
+    this.#deps = deps;
+    this.#entryMemory = new EntryMemory(deps.core, deps.applier, deps.entriesKept);
     this.#undo = new UndoRetention({
-      disk: parts.disk,
-      clock: parts.clock,
-      logger: parts.logger,
-      dataDirectory: parts.store.dataDirectory,
-      onSpaceFreed: () => parts.space.refresh(),
+      disk: deps.disk,
+      clock: deps.clock,
+      logger: deps.logger,
+      dataDirectory: deps.store.dataDirectory,
+      onSpaceFreed: () => deps.space.refresh(),
     });
-    parts.applier.onCheckpoint = (index) => this.#snapshotAtCheckpoint(index);
   }
 
   get running(): boolean {
@@ -116,11 +114,11 @@ export class OwnSnapshots {
   canSpare(bytes: number): boolean {
     const use = this.#diskUse();
     const after = { ...use, spare: use.spare - bytes };
-    return !this.#parts.space.full && !isDiskLow(after) && !needsUndoSpace(after);
+    return !this.#deps.space.full && !isDiskLow(after) && !needsUndoSpace(after);
   }
 
   status(): PersistenceStatus {
-    const { store, due } = this.#parts;
+    const { store, due } = this.#deps;
     return {
       snapshotRunning: this.#running,
       lastSnapshotAt: due.lastAt,
@@ -155,46 +153,34 @@ export class OwnSnapshots {
   }
 
   /**
-   * Called often. Leader: appends a checkpoint when one is due, so that every member takes a
-   * snapshot. Every member takes one by itself when its last one failed, its log is too long or
-   * has entries below the floor, or its disk space is low.
+   * Called often. Every member takes a snapshot by itself when its last one failed, its log is too
+   * long or has entries below the floor, or its disk space is low. Returns `checkpoint` if this
+   * leader must append one, so that every member takes a snapshot.
    */
-  takeIfDue(): void {
-    const { space, core, base, due, integrity } = this.#parts;
+  takeIfDue(): 'checkpoint' | null {
+    const { space, core, base, due, integrity, applier } = this.#deps;
     this.#walk?.keepUp();
     const use = this.#diskUse();
     const isLow = space.full || isDiskLow(use);
     if (isLow) this.#removeHistory();
     const spare = use.spare + (this.#walk?.bytes ?? 0);
     this.#undo.prune(space.full || needsUndoSpace({ ...use, spare }));
-    if (this.#running || base.adopting || this.#stopping || integrity.quarantined) return;
+    if (this.#running || base.adopting || this.#stopping || integrity.quarantined) return null;
     if (isLow && !space.blocked && (this.#lastSucceeded || due.retryDue) && compactionHelps(use)) {
       this.#compact(use);
-      return;
+      return null;
     }
-    if (!this.#hasRoom) return;
-    const hasOlderEntries = this.#lastSucceeded && this.#parts.raisedAt() > (base.meta?.index ?? 0);
+    if (!this.#hasRoom) return null;
+    const hasOlderEntries = this.#lastSucceeded && applier.raisedAt > (base.meta?.index ?? 0);
     if (due.retryDue || due.overdue || hasOlderEntries) this.take(false).catch(() => {});
-    else if (core.role === 'leader' && due.due) this.proposeCheckpoint();
-  }
-
-  /** Called in each turn. */
-  trimMemoryIfAlone(): void {
-    if (this.#parts.core.isAlone) this.trimMemory();
+    else if (core.role === 'leader' && due.due) return 'checkpoint';
+    return null;
   }
 
   /** Trims the in-memory log, except while a rebuild may need to replay it. */
   trimMemory(): void {
-    const { base, integrity } = this.#parts;
+    const { base, integrity } = this.#deps;
     if (!base.adopting && !integrity.quarantined) this.#entryMemory.trim(this.#running);
-  }
-
-  /** Leader: appends a checkpoint, unless the last one is not applied yet. */
-  proposeCheckpoint(): void {
-    const { core, machine, appendCheckpoint } = this.#parts;
-    const { index, term } = this.#lastCheckpoint;
-    if (term === core.term && index > machine.appliedIndex) return;
-    this.#lastCheckpoint = { index: appendCheckpoint(), term: core.term };
   }
 
   /**
@@ -202,13 +188,12 @@ export class OwnSnapshots {
    * Rejects if one is running, if it fails, or if the end of the log is not committed in `limitMs`.
    */
   take(hurried: boolean, limitMs = Number.POSITIVE_INFINITY): Promise<void> {
-    const { core, store, base, machine, clock } = this.#parts;
+    const { core, store, base, machine, clock } = this.#deps;
     if (this.#running) return Promise.reject(new Error('Background save already in progress'));
     if (base.adopting) return Promise.reject(new SupersededError());
     if (base.closed || core.lastIndex === 0) return Promise.reject(new Error(NO_DATA_MESSAGE));
-    if (this.#parts.applier.isBlocked) return Promise.reject(new Error('mail bodies are missing'));
-    if (this.#parts.directory?.isDeleted)
-      return Promise.reject(new Error('the data directory was deleted'));
+    if (this.#deps.applier.isBlocked) return Promise.reject(new Error('mail bodies are missing'));
+    if (base.isDeleted) return Promise.reject(new Error('the data directory was deleted'));
     const { generation } = base;
     const ending = this.#stopping;
     const isObsolete = (): boolean => generation !== base.generation || base.closed;
@@ -228,6 +213,20 @@ export class OwnSnapshots {
     });
   }
 
+  /** The machine has just applied a checkpoint: the snapshot is taken at exactly this index. */
+  takeAtCheckpoint(index: number, isBehind: boolean): void {
+    const { base, logger, machine, due } = this.#deps;
+    assert(machine.appliedIndex === index, 'a checkpoint is handled before the next entry');
+    if (this.#stopping || base.closed) return;
+    const reason = this.#reasonToSkipCheckpoint(isBehind);
+    if (reason !== null) {
+      logger.info('Checkpoint skipped', { index, reason });
+      return;
+    }
+    due.checkpointed();
+    this.#startAttempt(false, () => this.#writeAndInstall(this.#beginWalk(), true)).catch(() => {});
+  }
+
   /** Stops the snapshot that is being written; false if there is none. The log is kept. */
   cancel(): boolean {
     if (this.#walk === null || this.#stopping) return false;
@@ -238,7 +237,7 @@ export class OwnSnapshots {
 
   /** Exports the keys as an RDB file for a Redis replica, after any running snapshot. */
   async writeKeys(isForValkey: boolean, begun: () => void): Promise<KeyFile> {
-    const { base, clock, store, space } = this.#parts;
+    const { base, clock, store, space } = this.#deps;
     const isOver = (): boolean => base.closed || this.#stopping;
     const isFree = (): boolean => !this.#running && !base.adopting;
     // A snapshot can start before this function resumes, so check again after each wait.
@@ -251,7 +250,7 @@ export class OwnSnapshots {
     if (!space.hasRoomFor(store.snapshot?.bytes ?? 0)) throw new Error('the disk is full');
     this.#running = true;
     const attempt = this.#createSink().then((sink) => {
-      return writeKeyFile(this.#parts, sink, isForValkey, begun, throwIfStopping);
+      return writeKeyFile(this.#deps, sink, isForValkey, begun, throwIfStopping);
     });
     this.#attempt = attempt;
     try {
@@ -266,10 +265,10 @@ export class OwnSnapshots {
    * first, at full speed and without comparing digests. Rejects like take().
    */
   async takeLast(limitMs: number): Promise<void> {
-    const { machine, store } = this.#parts;
+    const { machine, store } = this.#deps;
     this.#stopping = true;
     this.hurry();
-    this.#parts.integrity.stopWaiting();
+    this.#deps.integrity.stopWaiting();
     await this.#attempt.catch(() => {});
     if (machine.appliedIndex > (store.snapshot?.index ?? 0)) await this.take(true, limitMs);
   }
@@ -277,18 +276,18 @@ export class OwnSnapshots {
   /** Cancels any running snapshot, and waits until its files are closed. */
   async close(): Promise<void> {
     this.#walk?.cancel();
-    this.#parts.integrity.stopWaiting();
+    this.#deps.integrity.stopWaiting();
     await this.#attempt.catch(() => {});
     await this.#undo.idle();
   }
 
   get #hasRoom(): boolean {
-    const { space, store } = this.#parts;
+    const { space, store } = this.#deps;
     return space.hasRoomFor(store.snapshot?.bytes ?? store.logBytes);
   }
 
   #diskUse(): DiskUsage {
-    const { space, store, machine } = this.#parts;
+    const { space, store, machine } = this.#deps;
     return {
       free: space.freeBytes,
       spare: space.spareBytes,
@@ -300,7 +299,7 @@ export class OwnSnapshots {
   }
 
   #compact({ free, log }: DiskUsage): void {
-    const { space, logger } = this.#parts;
+    const { space, logger } = this.#deps;
     logger.info('Disk space is low; compacting the log', { freeBytes: free, logBytes: log });
     this.#compacting = true;
     const done = (): void => {
@@ -311,7 +310,7 @@ export class OwnSnapshots {
   }
 
   #removeHistory(): void {
-    const { store, space, logger } = this.#parts;
+    const { store, space, logger } = this.#deps;
     const bytes = store.historyBytes;
     if (bytes === 0) return;
     // The log store treats a failure as fatal and reports it itself.
@@ -323,23 +322,9 @@ export class OwnSnapshots {
     else logger.info('Disk space is low; removed the log history', { bytes });
   }
 
-  /** The machine has just applied a checkpoint: the snapshot is taken at exactly this index. */
-  #snapshotAtCheckpoint(index: number): void {
-    const { base, logger, machine, due } = this.#parts;
-    assert(machine.appliedIndex === index, 'a checkpoint is handled before the next entry');
-    if (this.#stopping || base.closed) return;
-    const reason = this.#reasonToSkipCheckpoint();
-    if (reason !== null) {
-      logger.info('Checkpoint skipped', { index, reason });
-      return;
-    }
-    due.checkpointed();
-    this.#startAttempt(false, () => this.#writeAndInstall(this.#beginWalk(), true)).catch(() => {});
-  }
-
-  #reasonToSkipCheckpoint(): string | null {
+  #reasonToSkipCheckpoint(isBehind: boolean): string | null {
     if (this.#running) return 'a snapshot is being written';
-    if (this.#parts.lag.behind) return 'this member is catching up';
+    if (isBehind) return 'this member is catching up';
     return this.#hasRoom ? null : 'the disk is full';
   }
 
@@ -353,7 +338,7 @@ export class OwnSnapshots {
   }
 
   async #runAttempt(work: () => Promise<SnapshotMeta>): Promise<void> {
-    const { clock, store, logger, base, due } = this.#parts;
+    const { clock, store, logger, base, due } = this.#deps;
     const begun = clock.monotonic();
     const applied = due.mark();
     try {
@@ -391,7 +376,7 @@ export class OwnSnapshots {
   }
 
   async #linkDump(path: string): Promise<void> {
-    const { disk, logger } = this.#parts;
+    const { disk, logger } = this.#deps;
     const directory = dirname(dirname(path));
     await linkDump(disk, directory, path).catch((error: unknown) => {
       logger.warn('dump.rdb is not the newest snapshot', { error });
@@ -399,14 +384,14 @@ export class OwnSnapshots {
   }
 
   #createSink(): Promise<SnapshotSink> {
-    const { store, space, clock } = this.#parts;
+    const { store, space, clock } = this.#deps;
     const isUrgent = (): boolean =>
       this.#stopping || this.#walk?.isOutrun || space.full || isDiskLow(this.#diskUse());
     return store.createSnapshot({ clock, isUrgent });
   }
 
   #beginWalk(): SnapshotWalk {
-    const { core, machine, disk, clock, store, due, base } = this.#parts;
+    const { core, machine, disk, clock, store, due, base } = this.#deps;
     assert(this.#running && this.#walk === null, 'each snapshot attempt walks the data once');
     assert(!base.adopting, 'no snapshot is taken of data that is being replaced');
     const meta = core.snapshotMeta(machine.appliedIndex);
@@ -424,12 +409,12 @@ export class OwnSnapshots {
 
   /** `compared` is true at a checkpoint, where the members compare digests. */
   async #writeAndInstall(walk: SnapshotWalk, compared: boolean): Promise<SnapshotMeta> {
-    const { core, store, clock, base, integrity, schedule } = this.#parts;
+    const { core, store, clock, base, integrity, schedule } = this.#deps;
     const { meta } = walk;
     const { generation } = base;
     const isObsolete = (): boolean => generation !== base.generation || base.closed;
     const begun = clock.monotonic();
-    const { keyspace, time } = this.#parts.machine;
+    const { keyspace, time } = this.#deps.machine;
     const dataBytes = keyspace.totalBytes;
     this.#deletedBytes = Math.max(this.#deletedBytes, keyspace.massDeletions.take());
     const sink = await walk.write(() => this.#createSink());
@@ -447,20 +432,20 @@ export class OwnSnapshots {
         throw new SupersededError();
       }
       assert(walk.digest !== '', 'a snapshot is verified before it replaces the log');
-      if (this.#deletedBytes > 0 && !this.#parts.space.full) {
+      if (this.#deletedBytes > 0 && !this.#deps.space.full) {
         await this.#undo.keep({ index: meta.index, time, deletedBytes: this.#deletedBytes });
       }
       await store.replaceBase(meta, sink);
       this.#deletedBytes = 0;
       assert(store.snapshot?.index === meta.index, 'a snapshot is durable before compaction');
       await this.#linkDump(store.snapshot!.path);
-      this.#parts.space.refresh();
+      this.#deps.space.refresh();
       base.meta = meta;
       this.#overheadBytes = Math.max(0, store.snapshot!.bytes - dataBytes);
       this.#lastSnapshot = { index: meta.index, digest: walk.digest };
       core.compact(meta, this.#entryMemory.keepFrom(meta.index));
       // A new member gets the snapshot, so it need not know which entry was skipped.
-      if (this.#parts.applier.lastSkipped > 0) await store.dropHistory();
+      if (this.#deps.applier.lastSkipped > 0) await store.dropHistory();
     });
     clock.endOfTurn(schedule);
     return meta;

@@ -1,35 +1,32 @@
 // Replaces this member's state with a received snapshot, because the member is too far behind or is
-// quarantined (integrity.ts). The snapshot is fully loaded and verified before it is offered to the
-// core, and installed once all earlier disk writes are durable.
+// quarantined (integrity.ts). The snapshot comes loaded and verified (snapshot-loader.ts). It is
+// offered to the core, and installed once all earlier disk writes are durable.
 
 import { assert } from '../../../base/assert.js';
 import type { Keyspace } from '../../keyspace/keyspace.js';
 import type { MachineState } from '../../machine/machine.js';
-import { Pacer } from '../../platform/pacer.js';
 import type { SnapshotMeta } from '../../raft/types.js';
-import type { DiskSpace } from '../../storage/disk-space.js';
-import { loadRdb } from '../../storage/rdb/reader.js';
 import type { SnapshotSink } from '../../storage/snapshot-sink.js';
+import type { GroupContext } from '../group-context.js';
 import type { Applier } from '../writes/applier.js';
 import type { DurableStream } from '../writes/durable-stream.js';
-import { parseAux } from './snapshot-aux.js';
-import type { SnapshotParts } from './snapshot-base.js';
-import { type ReceivedSnapshot, SnapshotReceiver } from './snapshot-receiver.js';
+import type { Integrity } from './integrity.js';
+import type { SnapshotBase } from './snapshot-base.js';
 import type { SnapshotSchedule } from './snapshot-schedule.js';
-import { SLICE_MS } from './snapshot-walk.js';
 
-export interface TransferParts extends SnapshotParts {
-  readonly space: Pick<DiskSpace, 'spareBytes' | 'freeBytes'>;
+export interface TransferDeps
+  extends Pick<
+    GroupContext,
+    'nodeId' | 'core' | 'machine' | 'store' | 'logger' | 'schedule' | 'fatal'
+  > {
+  readonly base: SnapshotBase;
+  readonly integrity: Integrity;
   readonly applier: Applier;
   readonly durable: DurableStream;
   readonly due: SnapshotSchedule;
   /** The machine has jumped to a later index. */
   readonly onInstalled: () => void;
-  /** False if a recovery has separated this node from the member since it last connected. */
-  readonly sharesTimeline: (id: string) => boolean;
 }
-
-const STOPPING_MESSAGE = 'this node is stopping';
 
 /** A received snapshot, loaded beside the running state. */
 interface StagedSnapshot {
@@ -40,27 +37,12 @@ interface StagedSnapshot {
 }
 
 export class StateTransfer {
-  readonly receiver: SnapshotReceiver;
-  readonly #parts: TransferParts;
+  readonly #deps: TransferDeps;
   #staged: StagedSnapshot | null = null;
   #installing = false;
-  #loading = 0;
 
-  constructor(parts: TransferParts) {
-    const { clock, core, store, logger, links, applier, space } = parts;
-    this.#parts = parts;
-    this.receiver = new SnapshotReceiver({
-      clock,
-      term: () => core.term,
-      // A small snapshot may use the space below disk_free_min, because it frees the old files.
-      hasRoomFor: (bytes) =>
-        !applier.isBlocked || bytes < Math.max(space.spareBytes, space.freeBytes / 2),
-      createSink: () => store.createSnapshot(),
-      onReceived: (snapshot) => this.#stage(snapshot),
-      onFailed: (from, reason) => logger.warn('Snapshot not received', { from, reason }),
-      onRefused: (from, reason) =>
-        links.refusals.note('snapshot', from, `snapshot from ${from} refused: ${reason}`),
-    });
+  constructor(deps: TransferDeps) {
+    this.#deps = deps;
   }
 
   /** The state is being replaced: nothing may be applied. */
@@ -68,9 +50,9 @@ export class StateTransfer {
     return this.#installing;
   }
 
-  /** True from the start of loading a received snapshot until it is installed or discarded. */
-  get isStaging(): boolean {
-    return this.#loading > 0 || this.#staged !== null || this.#installing;
+  /** True while a loaded snapshot waits for the core or for the disk. */
+  get isStaged(): boolean {
+    return this.#staged !== null;
   }
 
   /** Discards the staged snapshot if the core did not accept it. */
@@ -84,7 +66,7 @@ export class StateTransfer {
 
   /** Replaces the state and the log with the staged snapshot, at the core's request. */
   install(meta: SnapshotMeta): void {
-    const { core, integrity, onInstalled, store } = this.#parts;
+    const { core, integrity, onInstalled, store } = this.#deps;
     this.#replaceState(
       meta,
       (sink) => store.reset(meta, sink),
@@ -98,7 +80,7 @@ export class StateTransfer {
 
   /** In quarantine: replaces the data; the log stays, and its later entries are applied again. */
   #rebuild(meta: SnapshotMeta): void {
-    const { core, machine, applier, integrity, store, onInstalled } = this.#parts;
+    const { core, machine, applier, integrity, store, onInstalled } = this.#deps;
     assert(core.quarantined, 'only quarantined data is rolled back to a snapshot');
     const before = machine.appliedIndex;
     this.#replaceState(
@@ -118,7 +100,7 @@ export class StateTransfer {
     makeBase: (sink: SnapshotSink) => Promise<void>,
     done: () => void,
   ): void {
-    const { durable, base, schedule, fatal } = this.#parts;
+    const { durable, base, schedule, fatal } = this.#deps;
     base.beginAdoption();
     this.#installing = true;
     durable.submit(null, [], () => {
@@ -133,7 +115,7 @@ export class StateTransfer {
 
   /** Makes the staged snapshot the durable base, then the machine's state. */
   async #adopt(meta: SnapshotMeta, makeBase: (sink: SnapshotSink) => Promise<void>): Promise<void> {
-    const { machine, logger, base, due, store } = this.#parts;
+    const { machine, logger, base, due, store } = this.#deps;
     const staged = this.#staged;
     if (staged?.meta.index !== meta.index) {
       throw new Error(`snapshot ${meta.index} is not staged`);
@@ -152,50 +134,11 @@ export class StateTransfer {
     logger.info('Snapshot installed', { index: meta.index, term: meta.term });
   }
 
-  /** Loads and verifies a received snapshot. Resolves with an error message, or '' on success. */
-  async #stage({ from, begin, sink }: ReceivedSnapshot): Promise<string> {
-    const { disk, clock, logger, base, machine } = this.#parts;
-    const keyspace = machine.keyspace.createStaging();
-    let isStaged = false;
-    this.#loading++;
-    try {
-      const pacer = new Pacer(clock, SLICE_MS);
-      const { aux } = await loadRdb(disk, sink.path, keyspace, pacer);
-      const { meta, state } = parseAux(aux, machine);
-      if (meta.index !== begin.meta.index || meta.term !== begin.meta.term) {
-        throw new Error(
-          `the snapshot is at ${meta.index}/${meta.term}, but index ${begin.meta.index} was announced`,
-        );
-      }
-      if (base.closed) return STOPPING_MESSAGE;
-      if (!this.#parts.sharesTimeline(from)) {
-        await sink.abort();
-        return 'the cluster was recovered during the transfer';
-      }
-      if (this.#staged !== null) {
-        // The staged one waits until earlier writes are durable, which takes long on a slow disk.
-        await sink.abort();
-        return 'another snapshot is being installed';
-      }
-      this.#staged = { meta, sink, keyspace, state };
-      isStaged = true;
-      this.#offerToCore(from, begin.term, meta);
-      return '';
-    } catch (error) {
-      // A restarted node may own the files by now.
-      if (base.closed) return STOPPING_MESSAGE;
-      logger.error('Received snapshot is not usable', { from, error: String(error) });
-      await sink.abort();
-      return String(error);
-    } finally {
-      this.#loading--;
-      if (!isStaged) keyspace.discard();
-    }
-  }
-
-  /** Asks the core whether it wants the staged snapshot. */
-  #offerToCore(from: string, term: number, meta: SnapshotMeta): void {
-    const { core, nodeId, base, schedule } = this.#parts;
+  /** Stages the snapshot, and asks the core whether it wants it. */
+  offer(staged: StagedSnapshot, from: string, term: number): void {
+    const { core, nodeId, base, schedule } = this.#deps;
+    const { meta } = staged;
+    this.#staged = staged;
     // A local snapshot that is becoming the base may be newer. The quarantine asks again later.
     const isBusy = this.#installing || base.isChanging;
     if (!core.quarantined) {

@@ -16,7 +16,7 @@ export const UNDO_RETENTION_MS = 3_600_000;
 const UNDO_COPIES_MAX = 4;
 const RETRY_MS = 60_000;
 
-export interface UndoRetentionParts {
+export interface UndoRetentionDeps {
   readonly disk: Disk;
   readonly clock: Pick<Clock, 'now'>;
   readonly logger: Pick<Logger, 'info' | 'warn'>;
@@ -25,20 +25,20 @@ export interface UndoRetentionParts {
 }
 
 export class UndoRetention {
-  readonly #parts: UndoRetentionParts;
+  readonly #deps: UndoRetentionDeps;
   /** When `prune` next has work, in Unix ms. The first call finds the copies of an earlier run. */
   #pruneAt = 0;
   #hasCopies = false;
   /** Disk operations run one at a time. */
   #queue: Promise<void> = Promise.resolve();
 
-  constructor(parts: UndoRetentionParts) {
-    this.#parts = parts;
+  constructor(deps: UndoRetentionDeps) {
+    this.#deps = deps;
   }
 
   /** Call just before a snapshot replaces the log. Never rejects. */
   keep(label: UndoLabel): Promise<void> {
-    const { disk, dataDirectory, logger } = this.#parts;
+    const { disk, dataDirectory, logger } = this.#deps;
     return this.#enqueue(async () => {
       try {
         const path = await createUndoCopy(disk, dataDirectory, label);
@@ -52,7 +52,7 @@ export class UndoRetention {
 
   /** Removes expired and surplus copies in the background, or all if `needsSpace`. Call it often. */
   prune(needsSpace: boolean): void {
-    const { clock, logger } = this.#parts;
+    const { clock, logger } = this.#deps;
     if (clock.now() < this.#pruneAt && !(needsSpace && this.#hasCopies)) return;
     this.#pruneAt = Number.POSITIVE_INFINITY;
     this.#hasCopies = false;
@@ -74,7 +74,7 @@ export class UndoRetention {
   }
 
   async #removeCopies(needsSpace: boolean): Promise<void> {
-    const { disk, dataDirectory, clock, logger, onSpaceFreed } = this.#parts;
+    const { disk, dataDirectory, clock, logger, onSpaceFreed } = this.#deps;
     const copies = await listUndoCopies(disk, dataDirectory);
     const kept = copies
       .filter((copy) => copy.isComplete && clock.now() < expiryOf(copy))

@@ -4,7 +4,7 @@
 
 import type { Clock } from '../../../platform/time/clock.js';
 
-export interface AbsenceParts {
+export interface AbsenceDeps {
   readonly core: {
     readonly role: string;
     readonly term: number;
@@ -46,7 +46,7 @@ interface InputReading {
 }
 
 export class Absence {
-  readonly #parts: AbsenceParts;
+  readonly #deps: AbsenceDeps;
   /** The last turn with a leader or in an election, in monotonic ms, and the last leader's term. */
   #contactAt = Number.POSITIVE_INFINITY;
   #term = 0;
@@ -60,8 +60,8 @@ export class Absence {
   #scriptsAwaitingInput = 0;
   #reading: InputReading | null = null;
 
-  constructor(parts: AbsenceParts) {
-    this.#parts = parts;
+  constructor(deps: AbsenceDeps) {
+    this.#deps = deps;
   }
 
   /** True while writes must be neither sent nor resent. */
@@ -85,7 +85,7 @@ export class Absence {
 
   /** A long script stalls all members alike, so the cluster does not continue without this one. */
   noteLongScript(): void {
-    const { clock } = this.#parts;
+    const { clock } = this.#deps;
     this.#ranLongScript = true;
     this.#scriptsAwaitingInput++;
     clock.endOfTurn(() => clock.endOfTurn(() => this.#scriptsAwaitingInput--));
@@ -93,23 +93,23 @@ export class Absence {
 
   /** Call at the beginning of each turn, before writes are given to the leader. */
   turn(now: number, writeTimeoutMs: number): void {
-    if (this.#parts.core.leader !== '') this.#noteContact(now, writeTimeoutMs);
+    if (this.#deps.core.leader !== '') this.#noteContact(now, writeTimeoutMs);
     else if (this.#takesPartInElection(now)) this.#contactAt = Math.max(this.#contactAt, now);
     this.#ranLongScript = false;
     const reading = this.#reading;
     if (reading === null || !reading.isComplete) return;
     this.#reading = null;
-    if (reading.reportsReturn) this.#parts.onReturn(this.#absentMs);
+    if (reading.reportsReturn) this.#deps.onReturn(this.#absentMs);
   }
 
   /** However slow an election is, the cluster does not continue meanwhile. It ends no absence. */
   #takesPartInElection(now: number): boolean {
     const wasAbsent = now - this.#contactAt > ABSENCE_MS_MIN || this.#isRecent(now);
-    return !wasAbsent && this.#parts.isQuorumElecting();
+    return !wasAbsent && this.#deps.isQuorumElecting();
   }
 
   #noteContact(now: number, writeTimeoutMs: number): void {
-    const { core } = this.#parts;
+    const { core } = this.#deps;
     const gapMs = now - this.#contactAt;
     this.#contactAt = now;
     if (gapMs > ABSENCE_MS_MIN && !core.isAlone) {
@@ -149,7 +149,7 @@ export class Absence {
 
   /** Counts iterations rather than turns, because each completed disk write adds a turn. */
   #awaitIteration(reading: InputReading): void {
-    const { clock, acceptedConnections, schedule } = this.#parts;
+    const { clock, acceptedConnections, schedule } = this.#deps;
     const accepted = acceptedConnections();
     clock.endOfTurn(() => {
       reading.iterations++;

@@ -15,14 +15,14 @@ const CAPACITY_SHARE_MAX = 5 / 4;
 /** The old values may always take this much. */
 const SAVED_BYTES_MIN = 64 * 2 ** 20;
 
-export interface ApplierParts extends Pick<GroupContext, 'core' | 'machine' | 'clock'> {
+export interface ApplierDeps extends Pick<GroupContext, 'core' | 'machine' | 'clock'> {
   readonly entries: EntryApplier;
   readonly sink: ResultSink;
   readonly thrift: Pick<Thrift, 'noteApplyTime'>;
 }
 
 export class Applier {
-  readonly #parts: ApplierParts;
+  readonly #deps: ApplierDeps;
   /** Entries up to here are applied for the second time: no client waits for their results. */
   #replayEnd = 0;
   /** Called after a checkpoint is applied and before the next entry is. */
@@ -30,18 +30,23 @@ export class Applier {
   /** The amount of data that fits into this node's memory. */
   capacity = Number.POSITIVE_INFINITY;
 
-  constructor(parts: ApplierParts) {
-    this.#parts = parts;
+  constructor(deps: ApplierDeps) {
+    this.#deps = deps;
   }
 
   /** Index of the last entry that the operator had skipped; 0 for none. */
   get lastSkipped(): number {
-    return this.#parts.entries.lastSkipped;
+    return this.#deps.entries.lastSkipped;
+  }
+
+  /** Index of the entry that raised older data to the floor; 0 if none was applied. */
+  get raisedAt(): number {
+    return this.#deps.entries.raisedAt;
   }
 
   /** True if nothing can be applied until the data is reloaded or replaced. */
   get isBlocked(): boolean {
-    return this.#parts.entries.isBlocked;
+    return this.#deps.entries.isBlocked;
   }
 
   /** Call after a rollback. Entries up to `index` are replayed without reporting results. */
@@ -52,7 +57,7 @@ export class Applier {
 
   /** Returns false if the time slice ended with entries remaining. */
   run(): boolean {
-    const { core, machine, clock, sink, entries: applier } = this.#parts;
+    const { core, machine, clock, sink, entries: applier } = this.#deps;
     if (machine.appliedIndex >= core.commitIndex) return true;
     assert(!core.quarantined, 'nothing is applied to quarantined data');
     const startedAt = clock.monotonic();
@@ -72,7 +77,7 @@ export class Applier {
         if (now > deadline || this.isBlocked || this.#waitsForSnapshot) break;
       }
       core.applied(machine.appliedIndex);
-      this.#parts.thrift.noteApplyTime(now - startedAt);
+      this.#deps.thrift.noteApplyTime(now - startedAt);
       if (now > deadline) break;
     }
     return machine.appliedIndex >= core.commitIndex;
@@ -83,7 +88,7 @@ export class Applier {
    * snapshot, they wait in the log until the snapshot has freed memory.
    */
   get #waitsForSnapshot(): boolean {
-    const { keyspace } = this.#parts.machine;
+    const { keyspace } = this.#deps.machine;
     const saved = keyspace.observer?.savedBytes ?? 0;
     return saved > SAVED_BYTES_MIN && keyspace.bytes + saved > CAPACITY_SHARE_MAX * this.capacity;
   }

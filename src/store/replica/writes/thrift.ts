@@ -23,13 +23,13 @@ const EXPEDITED_ENTRIES = 4;
 /** Applying this many bytes of cheap writes takes about as long as a sync. */
 const CHEAP_ENTRY_BYTES = 16 * 1024;
 
-export interface ThriftParts extends Pick<GroupContext, 'core' | 'clock' | 'schedule' | 'store'> {
+export interface ThriftDeps extends Pick<GroupContext, 'core' | 'clock' | 'schedule' | 'store'> {
   /** True if a subscriber or a blocked client of another member waits for entries. */
   readonly hasRemoteListeners: () => boolean;
 }
 
 export class Thrift {
-  readonly #parts: ThriftParts;
+  readonly #deps: ThriftDeps;
   /** Runs while messages are held. */
   #timer: Timer | null = null;
   /** The recent working time beyond `BUSY_SHARE`; negative if the node has worked less. */
@@ -42,13 +42,13 @@ export class Thrift {
   /** Followers must learn of the commits up to this index at once. */
   #urgentIndex = 0;
 
-  constructor(parts: ThriftParts) {
-    this.#parts = parts;
+  constructor(deps: ThriftDeps) {
+    this.#deps = deps;
   }
 
   /** Call after appending entries. */
   noteEntries(bytes: number, now: number): void {
-    const { core, clock, hasRemoteListeners } = this.#parts;
+    const { core, clock, hasRemoteListeners } = this.#deps;
     this.#measureLoad(now);
     const isFollowerInUse = now - this.#followerUsedAt < FOLLOWER_IN_USE_MS;
     if (this.#excessWorkMs <= 0 || isFollowerInUse || hasRemoteListeners()) {
@@ -68,29 +68,29 @@ export class Thrift {
 
   /** Call for a follower's writes and reads, and for WAIT. A turn or a flush must follow. */
   noteFollowerUse(): void {
-    this.#followerUsedAt = this.#parts.clock.monotonic();
+    this.#followerUsedAt = this.#deps.clock.monotonic();
     this.stop();
   }
 
   /** Followers apply an entry during the next sync, so a slower apply would delay commits. */
   noteApplyTime(ms: number): void {
-    if (this.#timer !== null && ms > this.#parts.store.syncMs) this.expediteNotices();
+    if (this.#timer !== null && ms > this.#deps.store.syncMs) this.expediteNotices();
   }
 
   /** Call if the next entries may take long to apply, so that followers do that in parallel. */
   expediteNotices(): void {
-    this.#urgentIndex = this.#parts.core.lastIndex + EXPEDITED_ENTRIES;
+    this.#urgentIndex = this.#deps.core.lastIndex + EXPEDITED_ENTRIES;
   }
 
   /** Stops holding messages. The core's next output has the held messages. */
   stop(): void {
-    this.#parts.core.held = 'nothing';
+    this.#deps.core.held = 'nothing';
     this.#timer?.cancel();
     this.#timer = null;
   }
 
   #measureLoad(now: number): void {
-    const idleMs = this.#parts.clock.idle?.() ?? now;
+    const idleMs = this.#deps.clock.idle?.() ?? now;
     const allowedIdleMs = (now - this.#measuredAt) * (1 - BUSY_SHARE);
     const excessMs = this.#excessWorkMs + allowedIdleMs - (idleMs - this.#idleMs);
     this.#excessWorkMs = Math.max(-EXCESS_MS_MAX, Math.min(EXCESS_MS_MAX, excessMs));
@@ -100,6 +100,6 @@ export class Thrift {
 
   readonly #onTimer = (): void => {
     this.stop();
-    this.#parts.schedule();
+    this.#deps.schedule();
   };
 }

@@ -23,9 +23,10 @@ import type { ClusterTime } from '../cluster-time.js';
 import { lostWritesError } from '../errors.js';
 import type { PendingWrite } from '../group.js';
 import type { GroupContext } from '../group-context.js';
+import type { LeaderWatch } from '../leader-watch.js';
 import type { Pacing } from '../pacing.js';
 import type { VoterClocks } from '../voter-clocks.js';
-import { Absence, type AbsenceParts } from './absence.js';
+import type { Absence } from './absence.js';
 import { CommitTimer } from './commit-timer.js';
 import type { EntryMaker } from './entry-maker.js';
 import { ExpiryTicker } from './expiry-ticker.js';
@@ -34,9 +35,8 @@ import { type ProposalBatch, Proposals } from './proposals.js';
 import { ENTRY_BYTES_MAX, type EntryContent, Sequencer } from './sequencer.js';
 import type { Thrift } from './thrift.js';
 
-export interface WritePathParts
-  extends GroupContext,
-    Pick<AbsenceParts, 'onReturn' | 'acceptedConnections' | 'isQuorumElecting'> {
+export interface WritePathDeps
+  extends Pick<GroupContext, 'nodeId' | 'core' | 'machine' | 'links' | 'clock' | 'schedule'> {
   /** This node's name among the origins of writes. */
   readonly origin: string;
   readonly incarnation: number;
@@ -45,6 +45,8 @@ export interface WritePathParts
   readonly clocks: VoterClocks;
   readonly pacing: Pacing;
   readonly thrift: Thrift;
+  readonly absence: Absence;
+  readonly leaderWatch: Pick<LeaderWatch, 'requestTimeoutMs'>;
   readonly batchCostMax: number;
   readonly fullEntryCost: number;
 }
@@ -64,7 +66,7 @@ export class WritePath {
   memoryLimits: MemoryLimits | undefined;
   /** May supply a write that is not worth an entry of its own, whenever others are sent. */
   takeCompanion: () => PendingWrite | null = () => null;
-  readonly #parts: WritePathParts;
+  readonly #deps: WritePathDeps;
   readonly #core: RaftCore<LoggedRecord>;
   readonly #machine: Machine;
   readonly #pacing: Pacing;
@@ -88,25 +90,21 @@ export class WritePath {
   #writeTimeoutMs = 0;
   /** The last applied entry that had left the log in memory at the previous turn. */
   #lastTrimmedIndex = 0;
+  /** The last checkpoint that this node appended as the leader. */
+  #lastCheckpoint = { index: 0, term: 0 };
 
-  constructor(parts: WritePathParts) {
-    this.#parts = parts;
-    this.#core = parts.core;
-    this.#machine = parts.machine;
-    this.proposals = new Proposals(parts.batchCostMax);
-    this.#sequencer = new Sequencer(parts.fullEntryCost);
-    this.timer = new CommitTimer(parts.clock);
-    this.absence = new Absence({
-      ...parts,
-      onReturn: (absentMs) => {
-        parts.onReturn(absentMs);
-        this.proposals.abandonEnded();
-      },
-    });
-    this.#pacing = parts.pacing;
-    this.#thrift = parts.thrift;
-    this.#forwarded = new ForwardedWrites(parts.nodeId);
-    this.#expiryTicker = new ExpiryTicker(parts.clock, parts.time, () => this.proposeEmpty('tick'));
+  constructor(deps: WritePathDeps) {
+    this.#deps = deps;
+    this.#core = deps.core;
+    this.#machine = deps.machine;
+    this.proposals = new Proposals(deps.batchCostMax);
+    this.#sequencer = new Sequencer(deps.fullEntryCost);
+    this.timer = new CommitTimer(deps.clock);
+    this.absence = deps.absence;
+    this.#pacing = deps.pacing;
+    this.#thrift = deps.thrift;
+    this.#forwarded = new ForwardedWrites(deps.nodeId);
+    this.#expiryTicker = new ExpiryTicker(deps.clock, deps.time, () => this.proposeEmpty('tick'));
   }
 
   /** Queues a client's write. The caller schedules a turn. */
@@ -117,14 +115,14 @@ export class WritePath {
   }
 
   /** Call before `forward`. Resends the writes that are due. `now`: monotonic ms. */
-  beginTurn(now: number, writeTimeoutMs: number): void {
+  beginTurn(now: number): void {
     assert(
       this.#sequencer.empty || this.#core.role === 'leader' || this.#core.hasRoleChange,
       'a deposed leader keeps no writes for a later term',
     );
     this.#turnAt = now;
-    this.#writeTimeoutMs = writeTimeoutMs;
-    this.absence.turn(now, writeTimeoutMs);
+    this.#writeTimeoutMs = this.#deps.leaderWatch.requestTimeoutMs;
+    this.absence.turn(now, this.#writeTimeoutMs);
     const fromSeq = this.#resendFrom;
     if (fromSeq === null || this.absence.holdsWrites) return;
     this.#resendFrom = null;
@@ -159,8 +157,7 @@ export class WritePath {
   append(now: number): void {
     this.#releaseBuffers();
     if (this.#isBelowFloor) return;
-    if (this.#pacing.gathersWrites(this.#sequencer.bytes, now) || this.#parts.clocks.awaited)
-      return;
+    if (this.#pacing.gathersWrites(this.#sequencer.bytes, now) || this.#deps.clocks.awaited) return;
     while (this.#core.role === 'leader' && !this.#pipelineFull()) {
       if (!this.#appendRound(now)) return;
     }
@@ -190,11 +187,11 @@ export class WritePath {
 
   /** Returns false if the core refuses the entry. */
   #appendEntry({ runs, chunks, bytes }: EntryContent): boolean {
-    const { buffers } = this.#parts.links;
+    const { buffers } = this.#deps.links;
     const { outOfMemory, memoryLimits } = this;
     const { commitIndex } = this.#core;
     const entry = this.#core.propose('batch', bytes, (index, term) =>
-      this.#parts.maker.make(
+      this.#deps.maker.make(
         { index, term, kind: 'batch', outOfMemory, memoryLimits, commitIndex, runs },
         chunks,
         (length) => buffers.allocateRecord(length, chunks),
@@ -204,7 +201,7 @@ export class WritePath {
     assert(entry.body.record.payload.length === bytes, 'an entry has the bytes that were counted');
     this.#sequencer.drop();
     for (const { node } of runs) {
-      if (node !== this.#parts.origin) this.#core.noteWritesOf(nodeIdOf(node), entry.index);
+      if (node !== this.#deps.origin) this.#core.noteWritesOf(nodeIdOf(node), entry.index);
     }
     buffers.holdUntil(entry.body.bytes, entry.index);
     // Pooled frames with forwarded writes have been copied into the entry.
@@ -223,15 +220,22 @@ export class WritePath {
     if (this.#core.role !== 'leader') return 0;
     const { commitIndex } = this.#core;
     const entry = this.#core.propose(kind, 1, (index, term) =>
-      this.#parts.maker.make({ index, term, kind, outOfMemory: false, commitIndex, runs: [] }, []),
+      this.#deps.maker.make({ index, term, kind, outOfMemory: false, commitIndex, runs: [] }, []),
     );
-    this.#parts.schedule();
+    this.#deps.schedule();
     return entry?.index ?? 0;
+  }
+
+  /** Leader: appends a checkpoint, unless the last one is not applied yet. */
+  proposeCheckpoint(): void {
+    const { index, term } = this.#lastCheckpoint;
+    if (term === this.#core.term && index > this.#machine.appliedIndex) return;
+    this.#lastCheckpoint = { index: this.proposeEmpty('checkpoint'), term: this.#core.term };
   }
 
   /** Handles writes forwarded by another member. */
   onProposal(from: string, proposal: ForwardedBatch): void {
-    const { links } = this.#parts;
+    const { links } = this.#deps;
     const fault = checkPayload(proposal.payload, proposal.runs);
     if (fault !== null) {
       links.refusals.note('proposal', from, `proposal of ${from} refused: ${fault}`);
@@ -240,7 +244,7 @@ export class WritePath {
     // The sender resends its writes when it learns of the new leader.
     if (this.#core.role !== 'leader') return;
     if (this.#hasExpired(proposal.expiry)) {
-      links.sendFrame(from, encodeProposalExpired(this.#parts.time.forEntry()));
+      links.sendFrame(from, encodeProposalExpired(this.#deps.time.forEntry()));
       return;
     }
     this.timer.queued();
@@ -254,13 +258,13 @@ export class WritePath {
   }
 
   #hasExpired({ term, deadline }: ProposalExpiry): boolean {
-    return term !== this.#core.term || this.#parts.time.forEntry() > deadline;
+    return term !== this.#core.term || this.#deps.time.forEntry() > deadline;
   }
 
   /** Renews the writes whose clients still wait. */
   onProposalExpired(from: string, clusterTime: number): void {
     if (from !== this.#core.leader) return;
-    this.#parts.time.note(clusterTime);
+    this.#deps.time.note(clusterTime);
     this.#onRejected(0);
   }
 
@@ -279,7 +283,7 @@ export class WritePath {
    */
   #resendRejected(): void {
     if (this.#rejectedFrom === null || this.#hasResentSincePoll) return;
-    if (this.#parts.links.isSending(this.#core.leader)) return;
+    if (this.#deps.links.isSending(this.#core.leader)) return;
     this.resend(this.#rejectedFrom);
     this.#rejectedFrom = null;
     this.#hasResentSincePoll = true;
@@ -289,7 +293,7 @@ export class WritePath {
   resend(fromSeq: number): void {
     this.#resentAt = this.#lastPollAt;
     this.#resendFrom = Math.min(this.#resendFrom ?? fromSeq, fromSeq);
-    this.#parts.schedule();
+    this.#deps.schedule();
   }
 
   /** This node's role, the leader or the term has changed. */
@@ -335,21 +339,21 @@ export class WritePath {
   /** Leader: appends a tick if a key has to expire, unless there is one already. */
   expireNow(): void {
     if (this.#tickIndex > this.#machine.appliedIndex) return;
-    if (this.#parts.time.msUntil(this.#machine.keyspace.nextDeadline()) > 0) return;
+    if (this.#deps.time.msUntil(this.#machine.keyspace.nextDeadline()) > 0) return;
     this.#tickIndex = this.proposeEmpty('tick');
   }
 
   /** Fails the writes that arrived before `before` and sends late ones again. */
   poll(now: number, before: number, leaderless: boolean): void {
     this.#lastPollAt = now;
-    this.#parts.links.buffers.poll();
-    if (this.#core.role === 'leader') this.#pacing.roundTripMs = this.#parts.clocks.quorumTripMs;
+    this.#deps.links.buffers.poll();
+    if (this.#core.role === 'leader') this.#pacing.roundTripMs = this.#deps.clocks.quorumTripMs;
     this.proposals.expire(before, leaderless);
     this.#hasResentSincePoll = false;
     this.#resendRejected();
     const sentAt = Math.max(this.proposals.oldestSent, this.#resentAt);
     const waitMs = RESEND_MS + Math.floor(this.proposals.oldestBytes / REPLICATED_BYTES_PER_MS);
-    if (now - sentAt > waitMs && !this.#parts.links.isSending(this.#core.leader)) this.resend(0);
+    if (now - sentAt > waitMs && !this.#deps.links.isSending(this.#core.leader)) this.resend(0);
   }
 
   /** Call after installing a snapshot. Completes the local writes that it contains. */
@@ -360,7 +364,7 @@ export class WritePath {
   /** The quarantine is over. Throws if the data lacks writes that this node answered. */
   quarantineEnded(): void {
     if (this.#lastApplied() + 1 < this.proposals.firstUnapplied) {
-      throw lostWritesError(this.#parts.nodeId);
+      throw lostWritesError(this.#deps.nodeId);
     }
     this.stateReplaced();
     this.resend(0);
@@ -369,6 +373,7 @@ export class WritePath {
   stop(): void {
     this.#thrift.stop();
     this.#expiryTicker.stop();
+    this.#pacing.stop();
   }
 
   get #isBelowFloor(): boolean {
@@ -377,7 +382,7 @@ export class WritePath {
 
   /** Number of this node's last write in the machine's state. */
   #lastApplied(): number {
-    return this.#machine.lastSeq(this.#parts.origin, this.#parts.incarnation);
+    return this.#machine.lastSeq(this.#deps.origin, this.#deps.incarnation);
   }
 
   /**
@@ -385,7 +390,7 @@ export class WritePath {
    * emitted all messages with those entries, and until the links have sent them.
    */
   #releaseBuffers(): void {
-    const { links } = this.#parts;
+    const { links } = this.#deps;
     const trimmed = Math.min(this.#core.firstIndex - 1, this.#machine.appliedIndex);
     const index = Math.min(trimmed, this.#lastTrimmedIndex);
     this.#lastTrimmedIndex = trimmed;
@@ -394,11 +399,11 @@ export class WritePath {
 
   #leaderIsUp(): boolean {
     const { leader } = this.#core;
-    return leader !== '' && this.#parts.links.isUp(leader);
+    return leader !== '' && this.#deps.links.isUp(leader);
   }
 
   #submitBatch({ runs, chunks, bytes, cost, arrivedAt }: ProposalBatch): void {
-    const { origin, incarnation, links } = this.#parts;
+    const { origin, incarnation, links } = this.#deps;
     if (this.#core.role === 'leader') {
       this.#sequencer.offer({ node: origin, incarnation, runs, chunks, bytes, cost });
     } else {
@@ -408,7 +413,7 @@ export class WritePath {
   }
 
   #expiryOf(arrivedAt: number): ProposalExpiry {
-    const { time, clock } = this.#parts;
+    const { time, clock } = this.#deps;
     const leftMs = arrivedAt + this.#writeTimeoutMs - this.#lastPollAt;
     // A batch that has timed out contains only no-ops and patient writes.
     const lifetimeMs = leftMs < 0 ? this.#writeTimeoutMs : leftMs;

@@ -4,9 +4,9 @@
 import {
   CANNOT_SERVE,
   conditionNames,
+  fitnessOf,
   hasAny,
-  listedStanding,
-  standingOf,
+  listedFitness,
 } from '../../../base/protocol/conditions.js';
 import { formatSetAsideLog } from '../../../base/reports/set-aside-log.js';
 import { formatEndpoint } from '../../../config/endpoint.js';
@@ -81,7 +81,7 @@ function masterFields(
 ): InfoField[] {
   const { host, port } = topology.masterFor(client);
   // After a reconnect some clients (node-redis 3) send nothing before the link is up.
-  const { inSync } = standingOf(readiness.conditions);
+  const { inSync } = fitnessOf(readiness.conditions);
   return [
     ['master_host', host],
     ['master_port', port],
@@ -162,7 +162,7 @@ export function raftFields(server: Server): InfoField[] {
 function unavailableMembers({ role }: GroupStatus, { members }: MembershipStatus): string[] {
   if (role !== 'Leader') return [];
   return members
-    .filter((member) => !member.leader && hasAny(listedStanding(member).conditions, CANNOT_SERVE))
+    .filter((member) => !member.leader && hasAny(listedFitness(member).conditions, CANNOT_SERVE))
     .map(({ uuid }) => uuid);
 }
 

@@ -1,7 +1,7 @@
 // min-replicas-to-write: refuses writes while too few members and Redis replicas are connected. It
 // is for data that needs more copies than a quorum.
 
-import { listedStanding } from '../../../base/protocol/conditions.js';
+import { listedFitness } from '../../../base/protocol/conditions.js';
 import type { Timer } from '../../../platform/time/clock.js';
 import { ErrorReply } from '../../resp/reply.js';
 import type { Server } from '../server.js';
@@ -29,7 +29,7 @@ export function followReplicas(server: Server): void {
 function countReplicas({ group, replication }: Server): number {
   const members = group
     .status()
-    .peers.filter((peer) => (peer.withdrawn ? listedStanding(peer).acknowledges : peer.connected));
+    .peers.filter((peer) => (peer.withdrawn ? listedFitness(peer).acknowledges : peer.connected));
   const replicas = replication?.replicas.filter(({ state }) => state === 'online') ?? [];
   return members.length + replicas.length;
 }

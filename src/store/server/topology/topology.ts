@@ -5,7 +5,7 @@ import {
   CANNOT_SERVE,
   CONDITION,
   hasAny,
-  listedStanding,
+  listedFitness,
 } from '../../../base/protocol/conditions.js';
 import { type Endpoint, parseEndpoint } from '../../../config/endpoint.js';
 import { InvalidValue } from '../../../config/problem.js';
@@ -220,7 +220,7 @@ export class Topology {
   /** Includes this node if it votes. Read replicas do not count. */
   get acknowledgingVoters(): number {
     const voters = this.#group.membership().members.filter(({ role }) => role === 'voter');
-    return voters.filter((voter) => listedStanding(voter).acknowledges).length;
+    return voters.filter((voter) => listedFitness(voter).acknowledges).length;
   }
 
   /** This node first, then the others whose address for clients is known. */

@@ -9,16 +9,16 @@ import {
   SHORT_OF_SPACE,
 } from '../../../base/protocol/conditions.js';
 import type { DiskStatus } from '../../replica/group.js';
-import type { GroupContext } from '../../replica/group-context.js';
+import type { ReplicaNode } from '../../replica/node.js';
+import type { SupervisionContext } from '../context.js';
 import type { FlushLatency } from './flush-latency.js';
 import type { GroupHealth } from './group-health.js';
 
-export interface DiskMonitorParts extends Pick<GroupContext, 'core' | 'logger'> {
+export interface DiskMonitorDeps extends Pick<SupervisionContext, 'core' | 'logger'> {
   readonly health: GroupHealth;
   readonly space: { readonly full: boolean; readonly blocked: boolean };
   readonly latency: Pick<FlushLatency, 'tick' | 'recentMs' | 'sustainedMs'>;
-  /** Changes when a flush ends or makes progress; null while none is under way. */
-  readonly flush: () => number | null;
+  readonly replica: Pick<ReplicaNode, 'flushProgress' | 'isCompactionAtRisk'>;
   /** A flush is stalled after this many ticks without progress. */
   readonly stallTicks: number;
 }
@@ -35,21 +35,19 @@ export class DiskMonitor {
   groupFull = false;
   /** True if every working quorum has a disk that is low or full. */
   groupLow = false;
-  /** True if more data would leave this node no room for a snapshot. */
-  isLow: () => boolean = () => false;
-  readonly #parts: DiskMonitorParts;
-  /** The last value of `parts.flush()`. */
+  readonly #deps: DiskMonitorDeps;
+  /** The last value of `replica.flushProgress`. */
   #flushProgress: number | null = null;
   #ticksWithoutProgress = 0;
   #isStalled = false;
   #stalls = 0;
 
-  constructor(parts: DiskMonitorParts) {
-    this.#parts = parts;
+  constructor(deps: DiskMonitorDeps) {
+    this.#deps = deps;
   }
 
   status(freeBytes: number): DiskStatus {
-    const { health, latency } = this.#parts;
+    const { health, latency } = this.#deps;
     return {
       full: hasAny(health.own, CONDITION['disk-full']),
       stalled: hasAny(health.own, RESIGNS),
@@ -63,14 +61,14 @@ export class DiskMonitor {
   }
 
   tick(ticks: number): void {
-    const { space, core, health, latency, flush, stallTicks } = this.#parts;
-    latency.tick(ticks, flush() !== null);
+    const { space, core, health, latency, replica, stallTicks } = this.#deps;
+    latency.tick(ticks, replica.flushProgress !== null);
     this.timeFlush(ticks);
     let found = 0;
     if (space.blocked) found |= CONDITION['disk-exhausted'];
     else if (this.#ticksWithoutProgress >= stallTicks) found |= CONDITION['disk-stalled'];
     if (space.full) found |= CONDITION['disk-full'];
-    if (this.isLow()) found |= CONDITION['disk-low'];
+    if (replica.isCompactionAtRisk) found |= CONDITION['disk-low'];
     if (latency.sustainedMs >= SLOW_MS_MIN && health.isQuorum(this.fasterVoters())) {
       found |= CONDITION['disk-slow'];
       const isVerySlow = core.role !== 'leader' && latency.recentMs > VERY_SLOW_MS;
@@ -85,15 +83,15 @@ export class DiskMonitor {
 
   /** With 0 ticks, starts timing a new flush now, because the next tick may be far away. */
   timeFlush(ticks: number): void {
-    const flush = this.#parts.flush();
-    const isStuck = flush !== null && flush === this.#flushProgress && !this.#parts.space.blocked;
+    const flush = this.#deps.replica.flushProgress;
+    const isStuck = flush !== null && flush === this.#flushProgress && !this.#deps.space.blocked;
     this.#flushProgress = flush;
     this.#ticksWithoutProgress = isStuck ? this.#ticksWithoutProgress + ticks : 0;
   }
 
   /** The other working voters whose recent flushes were all much shorter than `ms`. */
-  fasterVoters(ms = this.#parts.latency.sustainedMs): string[] {
-    const { health } = this.#parts;
+  fasterVoters(ms = this.#deps.latency.sustainedMs): string[] {
+    const { health } = this.#deps;
     return health
       .votersWithout(0)
       .filter((id) => SLOW_FACTOR * (health.flushMsOf(id) ?? Infinity) <= ms);
@@ -105,14 +103,14 @@ export class DiskMonitor {
   }
 
   #everyQuorumHas(shortage: ConditionSet): boolean {
-    const { core, health } = this.#parts;
-    const isShort = (id: string): boolean => hasAny(health.standingOf(id).conditions, shortage);
+    const { core, health } = this.#deps;
+    const isShort = (id: string): boolean => hasAny(health.fitnessOf(id).conditions, shortage);
     return core.membership.voters.some(isShort) && !health.isQuorum(health.votersWithout(shortage));
   }
 
   #setStalled(isStalled: boolean): void {
     if (isStalled === this.#isStalled) return;
-    const { core, health, logger } = this.#parts;
+    const { core, health, logger } = this.#deps;
     this.#isStalled = isStalled;
     core.stalled = isStalled;
     if (!isStalled) {

@@ -4,16 +4,16 @@
 import {
   CONDITION,
   type ConditionSet,
+  type Fitness,
+  fitnessOf,
   hasAny,
   RESIGNS,
   SHORT_OF_SPACE,
-  type Standing,
-  standingOf,
 } from '../../../base/protocol/conditions.js';
 import type { DiskFailure, HealthReport } from '../../peer/health-codec.js';
 import { allMembers } from '../../raft/membership.js';
 import { majority } from '../../raft/quorum.js';
-import type { GroupContext } from '../../replica/group-context.js';
+import type { SupervisionContext } from '../context.js';
 
 /** Reports repeat, because a peer ignores them until its roster lists this node. */
 const REPORT_INTERVAL_MS = 2000;
@@ -26,7 +26,7 @@ const RESTORE_AFTER_MS = 2000;
 /** A restart has a clear beginning and end, so it needs no hysteresis. */
 const RESTARTING = CONDITION.unreachable | CONDITION.loading;
 
-type HealthContext = Pick<GroupContext, 'core' | 'links' | 'clock'>;
+type HealthContext = Pick<SupervisionContext, 'core' | 'links' | 'clock'>;
 
 /** A time in which a member does not serve, in monotonic ms. */
 interface Outage {
@@ -63,12 +63,12 @@ export class GroupHealth {
   }
 
   /** `responds`: false if this node leads and gets no replies from the member. */
-  standingOf(id: string, responds = true): Standing {
+  fitnessOf(id: string, responds = true): Fitness {
     const { core, links } = this.#context;
-    if (id === core.id) return standingOf(this.own);
-    if (!links.isUp(id)) return standingOf(CONDITION.unreachable);
+    if (id === core.id) return fitnessOf(this.own);
+    if (!links.isUp(id)) return fitnessOf(CONDITION.unreachable);
     const reported = this.#reports.get(id)?.conditions ?? 0;
-    return standingOf(reported | (responds ? 0 : CONDITION.unresponsive));
+    return fitnessOf(reported | (responds ? 0 : CONDITION.unresponsive));
   }
 
   flushMsOf(id: string): number | undefined {
@@ -78,7 +78,7 @@ export class GroupHealth {
   /** The voters that could sustain a leader, and have none of the `excluded` conditions. */
   votersWithout(excluded: ConditionSet): string[] {
     return this.#context.core.membership.voters.filter((id) => {
-      const { acknowledges, conditions } = this.standingOf(id);
+      const { acknowledges, conditions } = this.fitnessOf(id);
       return acknowledges && !hasAny(conditions, RESIGNS | excluded);
     });
   }
@@ -93,7 +93,7 @@ export class GroupHealth {
    */
   get mayTakeLeadership(): boolean {
     const ignored = this.isQuorum(this.votersWithout(SHORT_OF_SPACE)) ? 0 : CONDITION['disk-low'];
-    return standingOf(this.own & ~ignored).mayLead;
+    return fitnessOf(this.own & ~ignored).mayLead;
   }
 
   /** True while a quorum is known to have no leader, so that the shard commits nothing. */
@@ -102,14 +102,14 @@ export class GroupHealth {
     const since = clock.monotonic() - ELECTION_REPORT_TTL_MS;
     const electing = core.membership.voters
       .filter((id) => id === core.id || (this.#reports.get(id)?.receivedAt ?? since) > since)
-      .filter((id) => hasAny(this.standingOf(id).conditions, CONDITION.electing));
+      .filter((id) => hasAny(this.fitnessOf(id).conditions, CONDITION.electing));
     return this.isQuorum(electing);
   }
 
   /** True if clients should not be sent to this member, even if it is connected. */
   isWithdrawn(id: string): boolean {
     if (id === this.#context.core.leader) return false;
-    if (hasAny(this.standingOf(id).conditions, RESTARTING)) return true;
+    if (hasAny(this.fitnessOf(id).conditions, RESTARTING)) return true;
     const outage = this.#outages.get(id);
     return outage !== undefined && outage.until - outage.since >= WITHDRAW_AFTER_MS;
   }
@@ -119,11 +119,11 @@ export class GroupHealth {
     const { membership, peers, leader } = this.#context.core.status();
     const outages = new Map<string, Outage>();
     for (const id of allMembers(membership)) {
-      const { conditions } = this.standingOf(id, peers.find((peer) => peer.id === id)?.alive);
+      const { conditions } = this.fitnessOf(id, peers.find((peer) => peer.id === id)?.alive);
       if (hasAny(conditions, RESTARTING)) continue;
       const excused = leader === '' ? CONDITION.leaderless : 0;
       const last = this.#outages.get(id);
-      if (!standingOf(conditions & ~excused).serves) {
+      if (!fitnessOf(conditions & ~excused).serves) {
         outages.set(id, { since: last?.since ?? now, until: now });
       } else if (last && this.isWithdrawn(id) && now - last.until < RESTORE_AFTER_MS) {
         outages.set(id, last);

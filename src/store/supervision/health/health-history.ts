@@ -4,13 +4,13 @@
 
 import { BEHIND_MS } from '../../../base/protocol/conditions.js';
 import type { PeerStatus } from '../../raft/types.js';
-import type { GroupContext } from '../../replica/group-context.js';
+import type { SupervisionContext } from '../context.js';
 import { LogAges } from '../membership/log-ages.js';
 import type { GroupHealth } from './group-health.js';
 
 /** A member must be healthy for this long before it gets leadership or a voter's place. */
 export const STEADY_MS = 3000;
-/** A health report is valid for this long; see own-placement.ts. */
+/** A health report is valid for this long; see placement-reporter.ts. */
 const REPORT_TTL_MS = 1500;
 /** A longer gap between two observations means that this node was paused. */
 const GAP_MS_MAX = 2000;
@@ -36,15 +36,15 @@ interface MemberTimestamps {
   reportExpiresAt: number;
 }
 
-export class StandingTimes {
-  readonly #context: GroupContext;
+export class HealthHistory {
+  readonly #context: SupervisionContext;
   readonly #health: GroupHealth;
   readonly #logAges = new LogAges();
   readonly #members = new Map<string, MemberTimestamps>();
   #term = 0;
   #observedAt = 0;
 
-  constructor(context: GroupContext, health: GroupHealth) {
+  constructor(context: SupervisionContext, health: GroupHealth) {
     this.#health = health;
     this.#context = context;
   }
@@ -107,7 +107,7 @@ export class StandingTimes {
       reportExpiresAt: 0,
     };
     this.#members.set(id, member);
-    const { acknowledges } = this.#health.standingOf(id, alive);
+    const { acknowledges } = this.#health.fitnessOf(id, alive);
     const follows = acknowledges && admitted && state === 'replicate';
     const keepsUp = follows && this.#logAges.ageAfter(match, now) <= BEHIND_MS;
     const isHealthy = keepsUp && now < member.reportExpiresAt;

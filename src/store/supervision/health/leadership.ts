@@ -14,20 +14,20 @@ import {
   SHORT_OF_SPACE,
 } from '../../../base/protocol/conditions.js';
 import { priorityOf } from '../../raft/placement.js';
-import type { GroupContext } from '../../replica/group-context.js';
+import type { ReplicaNode } from '../../replica/node.js';
+import type { SupervisionContext } from '../context.js';
 import type { MemberLookup } from '../membership/member-facts.js';
 import type { DiskMonitor } from './disk-monitor.js';
 import type { GroupHealth } from './group-health.js';
 import { STEADY_MS } from './health-history.js';
 
-export interface LeadershipParts
-  extends Pick<GroupContext, 'core' | 'clock' | 'logger' | 'schedule'> {
+export interface LeadershipDeps
+  extends Pick<SupervisionContext, 'core' | 'clock' | 'logger' | 'schedule'> {
   readonly health: GroupHealth;
   readonly disks: Pick<DiskMonitor, 'fasterVoters'>;
   readonly facts: MemberLookup;
   readonly electionMs: number;
-  /** Appends an empty entry. Returns its index, or 0 if it cannot be appended. */
-  readonly appendProbe: () => number;
+  readonly replica: Pick<ReplicaNode, 'proposeProbe'>;
 }
 
 /** Keeps local clients from having a command in progress when they learn of a new leader. */
@@ -57,7 +57,7 @@ interface Backoff {
 export class Leadership {
   /** Set by the server. */
   clientHold: ClientHold = { around: (transfer) => transfer() };
-  readonly #parts: LeadershipParts;
+  readonly #deps: LeadershipDeps;
   readonly #backoffs = new Map<string, Backoff>();
   /** The last known leader, and since when it has led. */
   #leader = '';
@@ -72,13 +72,13 @@ export class Leadership {
   #worseDiskSince = Number.POSITIVE_INFINITY;
   #diskTransferAt = Number.NEGATIVE_INFINITY;
 
-  constructor(parts: LeadershipParts) {
-    this.#parts = parts;
+  constructor(deps: LeadershipDeps) {
+    this.#deps = deps;
   }
 
   /** Resigns if this leader cannot store entries, and the other voters can. */
   tick(elapsedMs: number): void {
-    const { core, health, logger } = this.#parts;
+    const { core, health, logger } = this.#deps;
     const faults = core.role === 'leader' ? health.own & RESIGNS : 0;
     if (faults === 0 || !health.isQuorum(health.votersWithout(0))) {
       this.#loneStall = null;
@@ -92,7 +92,7 @@ export class Leadership {
   poll(now: number): void {
     this.#trackTenure();
     this.#leaveWorseDisk(now);
-    if (this.#parts.core.role === 'leader') this.#followPriority();
+    if (this.#deps.core.role === 'leader') this.#followPriority();
   }
 
   /** Starts a transfer to `to`, or to the best voter if that is null. Returns a refusal, or null. */
@@ -101,21 +101,21 @@ export class Leadership {
   }
 
   #beginTransfer(to: string | null): string | null {
-    const { core, health, schedule } = this.#parts;
+    const { core, health, schedule } = this.#deps;
     if (core.role !== 'leader') {
       return to === null || to === core.leader ? null : 'the leader has just changed; retry';
     }
     const refusal = this.#transferRefusal(to);
     if (refusal !== null) return refusal;
     const successors = this.#successors();
-    const target = to ?? successors.find((id) => health.standingOf(id).mayLead) ?? successors[0];
+    const target = to ?? successors.find((id) => health.fitnessOf(id).mayLead) ?? successors[0];
     const hasBegun = target !== undefined && core.transferLeadership(target);
     schedule();
     return hasBegun ? null : NO_SUCCESSOR;
   }
 
   #transferRefusal(to: string | null): string | null {
-    const { core, facts } = this.#parts;
+    const { core, facts } = this.#deps;
     const { voters, learners } = core.membership;
     if (to === null) {
       if (voters.every((id) => id === core.id)) return 'there is no other voter';
@@ -125,15 +125,15 @@ export class Leadership {
     if (learners.includes(to)) return `${to} is a learner, which cannot lead`;
     if (!voters.includes(to)) return `${to} is not a member; the voters are ${voters.join(', ')}`;
     if (core.status().transferee !== '') return 'leadership is being transferred already';
-    const { reachable, conditions } = facts(to).standing;
+    const { reachable, conditions } = facts(to).fitness;
     if (!reachable) return `${to} cannot be reached`;
-    const works = this.#parts.health.votersWithout(0).includes(to);
+    const works = this.#deps.health.votersWithout(0).includes(to);
     return works ? null : `${to} cannot lead: ${conditionNames(conditions).join(', ')}`;
   }
 
   /** The other working voters, longest log first. */
   #successors(): string[] {
-    const { core, health } = this.#parts;
+    const { core, health } = this.#deps;
     const working = health.votersWithout(0);
     const peers = core.status().peers.filter(({ id, alive }) => alive && working.includes(id));
     return peers.sort((a, b) => b.match - a.match).map(({ id }) => id);
@@ -144,8 +144,8 @@ export class Leadership {
    * therefore prove that their disks are faster, by syncing an entry from after the stall began.
    */
   #stallsAlone(elapsedMs: number): boolean {
-    const { core, health, disks, electionMs, appendProbe } = this.#parts;
-    if (this.#loneStall === null) this.#loneStall = { probeIndex: appendProbe(), ms: 0 };
+    const { core, health, disks, electionMs, replica } = this.#deps;
+    if (this.#loneStall === null) this.#loneStall = { probeIndex: replica.proposeProbe(), ms: 0 };
     else this.#loneStall.ms += elapsedMs;
     const { probeIndex, ms } = this.#loneStall;
     if (ms >= LASTING_STALL_TIMEOUTS * electionMs) return true;
@@ -156,7 +156,7 @@ export class Leadership {
   }
 
   #leaveWorseDisk(now: number): void {
-    const { health, disks, facts, logger } = this.#parts;
+    const { health, disks, facts, logger } = this.#deps;
     const roomy = hasAny(health.own, SHORT_OF_SPACE) ? health.votersWithout(SHORT_OF_SPACE) : [];
     const disk = health.isQuorum(roomy) ? 'short of space' : 'slow';
     if (disk === 'slow' && !hasAny(health.own, CONDITION['disk-slow'])) {
@@ -167,15 +167,15 @@ export class Leadership {
     if (now - this.#worseDiskSince < GRACE_MS) return;
     if (now - this.#diskTransferAt < COOL_DOWN_MS[disk]) return;
     const better = disk === 'slow' ? disks.fasterVoters() : roomy;
-    const live = this.#byPriority(better).filter((id) => facts(id).standing.reachable);
-    const member = live.find((id) => facts(id).caughtUp && facts(id).standing.inSync);
+    const live = this.#byPriority(better).filter((id) => facts(id).fitness.reachable);
+    const member = live.find((id) => facts(id).caughtUp && facts(id).fitness.inSync);
     if (member === undefined || !health.isQuorum(live) || !this.#tryTransfer(member)) return;
     this.#diskTransferAt = now;
     logger.warn('Transferring leadership to a voter with a healthier disk', { member, disk });
   }
 
   #tryTransfer(to: string): boolean {
-    const { core, schedule } = this.#parts;
+    const { core, schedule } = this.#deps;
     const mayBegin = (): boolean =>
       core.role === 'leader' && core.membershipSettled && core.status().transferee === '';
     if (this.#isTransferPending || !mayBegin()) return false;
@@ -188,7 +188,7 @@ export class Leadership {
   }
 
   #trackTenure(): void {
-    const { core, clock } = this.#parts;
+    const { core, clock } = this.#deps;
     const { leader } = core;
     if (leader === '') return;
     if (
@@ -209,7 +209,7 @@ export class Leadership {
   }
 
   #followPriority(): void {
-    const { core, facts, logger } = this.#parts;
+    const { core, facts, logger } = this.#deps;
     const target = this.#votersRankedAbove(core.id).find((id) => this.#isEligible(id));
     if (target === undefined) return;
     const { roster } = core.membership;
@@ -225,27 +225,27 @@ export class Leadership {
 
   /** The voters with a higher priority than this member, highest first. */
   #votersRankedAbove(member: string): string[] {
-    const { voters, roster } = this.#parts.core.membership;
+    const { voters, roster } = this.#deps.core.membership;
     return this.#byPriority(
       voters.filter((id) => priorityOf(roster, id) > priorityOf(roster, member)),
     );
   }
 
   #byPriority(voters: readonly string[]): string[] {
-    const { roster } = this.#parts.core.membership;
+    const { roster } = this.#deps.core.membership;
     return voters.toSorted((a, b) => priorityOf(roster, b) - priorityOf(roster, a));
   }
 
   #isEligible(id: string): boolean {
-    const { healthyMs = null } = this.#parts.facts(id);
+    const { healthyMs = null } = this.#deps.facts(id);
     if (healthyMs === null) return false;
     const backoff = this.#backoffs.get(id);
     if (backoff === undefined) return true;
-    return Math.min(healthyMs, this.#parts.clock.monotonic() - backoff.at) >= backoff.waitMs;
+    return Math.min(healthyMs, this.#deps.clock.monotonic() - backoff.at) >= backoff.waitMs;
   }
 
   #backOff(member: string): void {
-    const { core, clock, logger } = this.#parts;
+    const { core, clock, logger } = this.#deps;
     const previousMs = this.#backoffs.get(member)?.waitMs ?? 0;
     const waitMs = nextBackoffMs(previousMs, 2 * STEADY_MS, BACKOFF_MS_MAX);
     this.#backoffs.set(member, { waitMs, at: clock.monotonic() });

@@ -19,16 +19,16 @@ import { allMembers, isJoint } from '../../raft/membership.js';
 import { type WantedRole, wantedRole } from '../../raft/placement.js';
 import { rosterMember } from '../../raft/roster.js';
 import type { Membership, MembershipRefusal } from '../../raft/types.js';
-import type { Capacities } from '../../replica/capacity.js';
-import type { StandingTimes } from '../health/health-history.js';
+import type { HealthHistory } from '../health/health-history.js';
 import type { Leadership } from '../health/leadership.js';
 import { APPLIED_REPORT, AppliedQueries } from './applied-queries.js';
+import type { Capacities } from './capacities.js';
 import { declaredPlacement } from './declared-placement.js';
 import { FloorTakeover } from './floor-takeover.js';
 import { askToJoin } from './join-request.js';
 import type { LeaderChanges } from './leader-changes.js';
 import { done, LeaderRequests, refused, unknown } from './leader-requests.js';
-import { LevelOffer, type LevelOfferParts, levelRefusal, OFFER_REQUEST } from './level-offer.js';
+import { LevelOffer, type LevelOfferDeps, levelRefusal, OFFER_REQUEST } from './level-offer.js';
 import { parseAddress } from './member-addresses.js';
 import type { MemberLookup } from './member-facts.js';
 import { MemberReports, ORDER_REPORT, REPORT_REQUEST } from './member-reports.js';
@@ -48,24 +48,24 @@ import {
   planReplication,
   reasonNotToAdd,
 } from './membership-requests.js';
-import { OwnOperations, type OwnOperationsParts } from './node-operations.js';
+import { NodeOperations, type NodeOperationsDeps } from './node-operations.js';
 import { type PeerCheck, untrusted } from './peer-check.js';
 import {
   HEALTH_REQUEST,
-  OwnPlacement,
-  type OwnPlacementParts,
   PLACEMENT_REQUEST,
+  PlacementReporter,
+  type PlacementReporterDeps,
 } from './placement-reporter.js';
-import { Recovery, type RecoveryParts, SURVIVOR_REPORT } from './recovery.js';
+import { Recovery, type RecoveryDeps, SURVIVOR_REPORT } from './recovery.js';
 import { reasonNotToWipe } from './returning-member.js';
 
-export interface AdministrationParts
-  extends OwnOperationsParts,
-    RecoveryParts,
-    Pick<LevelOfferParts, 'level' | 'config'>,
-    Pick<OwnPlacementParts, 'profile' | 'health'> {
+export interface AdministrationDeps
+  extends NodeOperationsDeps,
+    RecoveryDeps,
+    Pick<LevelOfferDeps, 'level' | 'config'>,
+    Pick<PlacementReporterDeps, 'profile' | 'health'> {
   readonly peerCheck: PeerCheck;
-  readonly times: StandingTimes;
+  readonly times: HealthHistory;
   readonly leadership: Leadership;
   readonly capacities: Capacities;
   readonly changes: LeaderChanges;
@@ -193,10 +193,10 @@ const CORE_REFUSALS: Readonly<Record<Exclude<MembershipRefusal, 'not leader'>, s
 };
 
 export class Administration {
-  readonly #parts: AdministrationParts;
+  readonly #deps: AdministrationDeps;
   readonly #requests: LeaderRequests;
-  readonly #ownOperations: OwnOperations;
-  readonly #placement: OwnPlacement;
+  readonly #nodeOperations: NodeOperations;
+  readonly #placement: PlacementReporter;
   readonly #offer: LevelOffer;
   readonly #takeover: FloorTakeover;
   readonly #recovery: Recovery;
@@ -205,10 +205,10 @@ export class Administration {
   readonly appliedQueries: AppliedQueries;
   #lastRequestId = 0;
 
-  constructor(parts: AdministrationParts) {
-    this.#parts = parts;
-    const { nodeId, clock, core, links, schedule } = parts;
-    this.#ownOperations = new OwnOperations(parts);
+  constructor(deps: AdministrationDeps) {
+    this.#deps = deps;
+    const { nodeId, clock, core, links, schedule } = deps;
+    this.#nodeOperations = new NodeOperations(deps);
     this.#send = (to, request) => {
       links.sendFrame(to, encodeAdminRequest(request));
       schedule();
@@ -221,17 +221,17 @@ export class Administration {
     });
     const notify = (to: string, words: readonly string[]): void =>
       this.#send(to, { id: ++this.#lastRequestId, words });
-    this.#offer = new LevelOffer({ ...parts, notify });
+    this.#offer = new LevelOffer({ ...deps, notify });
     const askLeader = (words: readonly string[]) => this.#requests.ask(words);
-    this.#takeover = new FloorTakeover({ ...parts, askLeader });
-    this.#placement = new OwnPlacement({ ...parts, askLeader, notify });
+    this.#takeover = new FloorTakeover({ ...deps, askLeader });
+    this.#placement = new PlacementReporter({ ...deps, askLeader, notify });
     this.reports = new MemberReports({
       ...asking,
       others: () => allMembers(core.membership).filter((id) => id !== nodeId && links.isUp(id)),
-      onAwaitApplied: parts.onAwaitApplied,
+      onAwaitApplied: deps.onAwaitApplied,
     });
-    this.appliedQueries = new AppliedQueries(parts.machine, clock);
-    this.#recovery = new Recovery(parts, this.reports);
+    this.appliedQueries = new AppliedQueries(deps.replica, clock);
+    this.#recovery = new Recovery(deps, this.reports);
   }
 
   /** Runs a request from a local client. Never rejects. */
@@ -240,21 +240,21 @@ export class Administration {
     const fault = validateAdminArgs(words);
     if (fault !== null) return refused(fault);
     if (word === 'recover') return this.#recovery.run(words.slice(1));
-    return this.#ownOperations.run(word, id) ?? this.#requests.ask(words);
+    return this.#nodeOperations.run(word, id) ?? this.#requests.ask(words);
   }
 
   async onRequest(from: string, { id, words, again }: AdminRequest): Promise<void> {
-    const { links, schedule, members } = this.#parts;
+    const { links, schedule, members } = this.#deps;
     if (words[0] === STOPPING_REQUEST) {
       members.stopping.add(from);
       return;
     }
     if (words[0] === HEALTH_REQUEST) {
-      this.#parts.times.onReport(from, words[1] === 'yes');
+      this.#deps.times.onReport(from, words[1] === 'yes');
       return;
     }
     if (words[0] === OFFER_REQUEST) {
-      this.#parts.peerCheck.noteOffer(from, words[1] ?? '');
+      this.#deps.peerCheck.noteOffer(from, words[1] ?? '');
       return;
     }
     const topic = words[1] ?? '';
@@ -275,13 +275,13 @@ export class Administration {
 
   /** Tells the other members that this node is shutting down gracefully. */
   announceShutdown(): void {
-    for (const { id, connected } of this.#parts.members.list()) {
-      if (connected && id !== this.#parts.nodeId) {
+    for (const { id, connected } of this.#deps.members.list()) {
+      if (connected && id !== this.#deps.nodeId) {
         this.#send(id, { id: ++this.#lastRequestId, words: [STOPPING_REQUEST] });
       }
     }
     // Flush now, because shutdown may not run another turn.
-    this.#parts.links.flush();
+    this.#deps.links.flush();
   }
 
   onResponse(response: AdminResponse): void {
@@ -291,7 +291,7 @@ export class Administration {
 
   linkDown(nodeId: string): void {
     this.#requests.linkDown(nodeId);
-    this.#parts.times.onReport(nodeId, false);
+    this.#deps.times.onReport(nodeId, false);
   }
 
   poll(): void {
@@ -303,12 +303,12 @@ export class Administration {
 
   /** `again`: an earlier leader may have executed the request. */
   async #execute(words: readonly string[], again: boolean): Promise<AdminOutcome> {
-    const { logger, core } = this.#parts;
+    const { logger, core } = this.#deps;
     if (core.role !== 'leader') return NOT_LEADER;
     const [word = '', ...args] = words;
     const operation = OPERATIONS.get(word);
     if (operation === undefined) return refused(`unknown request ${word.slice(0, 64)}`);
-    if (this.#parts.fence.isUp && word !== 'listpeers') return refused('the leader is fenced');
+    if (this.#deps.fence.isUp && word !== 'listpeers') return refused('the leader is fenced');
     const [least, most] = operation.args;
     if (args.length < least || args.length > most) return refused(`wrong arguments for ${word}`);
     const before =
@@ -321,7 +321,7 @@ export class Administration {
   /** Returns the outcome if the request already took effect, or null if it must be executed. */
   async #earlierOutcome({ isDone }: Operation, args: readonly string[]) {
     if (isDone === undefined) return null;
-    const { core, clock } = this.#parts;
+    const { core, clock } = this.#deps;
     // A change of the earlier leader may still be committed, or be lost.
     await waitUntil(clock, COMMIT_WAIT_MS, () => core.role !== 'leader' || core.membershipSettled);
     if (!core.membershipSettled) return DEPOSED;
@@ -329,7 +329,7 @@ export class Administration {
   }
 
   list(): string {
-    return JSON.stringify(this.#parts.members.list());
+    return JSON.stringify(this.#deps.members.list());
   }
 
   /** `options`: RESET or the fingerprint of the node's key, then its role. Both are optional. */
@@ -362,13 +362,13 @@ export class Administration {
     const faults = answers.filter((answer) => typeof answer === 'string');
     if (faults.length > 0) return refused(faults.join('; '));
     const newcomers = answers.filter((answer) => typeof answer !== 'string');
-    const { replication } = declaredPlacement(this.#parts.profile);
+    const { replication } = declaredPlacement(this.#deps.profile);
     return this.change((membership) => planAddAll(membership, newcomers, replication));
   }
 
   /** Pass `address` if the member has moved. */
-  async readmit(id: string, address = this.#parts.members.addressOf(id)): Promise<AdminOutcome> {
-    const { membership: now } = this.#parts.core;
+  async readmit(id: string, address = this.#deps.members.addressOf(id)): Promise<AdminOutcome> {
+    const { membership: now } = this.#deps.core;
     if (rosterMember(now.roster, id) === null) return refused(notAMember(now, id));
     const to = parseAddress(id, address);
     if (to === null) return refused(`${id} ${address}: expected an id and host:port`);
@@ -390,7 +390,7 @@ export class Administration {
 
   /** Validates the ID and address, then fetches the node's identity. A string is a refusal. */
   async #inviteNewcomer(id: string, address: string, mayWipe = false): Promise<Newcomer | string> {
-    const { core } = this.#parts;
+    const { core } = this.#deps;
     const to = parseAddress(id, address);
     if (to === null) return `${id} ${address}: expected an id and host:port`;
     const fault = reasonNotToAdd(core.membership, { id, uuid: '', address });
@@ -403,19 +403,19 @@ export class Administration {
 
   /** Like #askToJoin, but a node that this cluster has removed first discards its data. */
   async #askToReturn(to: MemberAddress): Promise<AuthenticatedPeer | string> {
-    const { core, members, changes } = this.#parts;
+    const { core, members, changes } = this.#deps;
     const node = await this.#askToJoin(to);
     const committed = core.committedMembership;
     if (typeof node === 'string' || !committed.roster.removed.includes(node.uuid)) return node;
     const isAlive = (id: string): boolean =>
-      core.role === 'leader' && changes.facts(id).standing.acknowledges;
+      core.role === 'leader' && changes.facts(id).fitness.acknowledges;
     const refusal = reasonNotToWipe(node, members.identity(), committed, isAlive);
     return refusal ?? this.#askToJoin(to, node.uuid);
   }
 
   /** The operator vouches for the address, but where there is a secret, the node must know it. */
   async #askToJoin(to: MemberAddress, wipes?: string): Promise<AuthenticatedPeer | string> {
-    const { core, members, net, clock, nodeId, capacities } = this.#parts;
+    const { core, members, net, clock, nodeId, capacities } = this.#deps;
     const check = (node: AuthenticatedPeer): HandshakeRefusal | null =>
       node.trusted || !net.requiresCredentials
         ? levelRefusal(node, core.membership.roster.level)
@@ -427,8 +427,8 @@ export class Administration {
   }
 
   async change(plan: Planner): Promise<AdminOutcome> {
-    const { core, changes, clock, leadership } = this.#parts;
-    const isDependable = (id: string): boolean => changes.facts(id).standing.dependable;
+    const { core, changes, clock, leadership } = this.#deps;
+    const isDependable = (id: string): boolean => changes.facts(id).fitness.dependable;
     await waitUntil(clock, ALL_ALIVE_WAIT_MS, () =>
       allMembers(core.membership).every(isDependable),
     );
@@ -440,7 +440,7 @@ export class Administration {
 
   /** What the change makes of this leader. A change that will be refused leaves it a voter. */
   #ownRoleAfter(plan: Planner): 'voter' | 'learner' | 'none' {
-    const { core, changes, nodeId } = this.#parts;
+    const { core, changes, nodeId } = this.#deps;
     if (core.role !== 'leader' || !core.membershipSettled) return 'voter';
     const planned = plan(core.membership, changes.facts);
     if (typeof planned === 'string' || planned.voters.includes(nodeId)) return 'voter';
@@ -448,7 +448,7 @@ export class Administration {
   }
 
   async #commitChange(plan: Planner): Promise<AdminOutcome> {
-    const { core, changes, schedule } = this.#parts;
+    const { core, changes, schedule } = this.#deps;
     if (core.role !== 'leader') return NOT_LEADER;
     if (isJoint(core.membership)) return refused(CORE_REFUSALS['another change is in progress']);
     const planned = plan(core.membership, changes.facts);
@@ -457,14 +457,14 @@ export class Administration {
     const entry = changes.propose(planned);
     if (entry === 'not leader') return NOT_LEADER;
     if (typeof entry === 'string') return refused(CORE_REFUSALS[entry]);
-    this.#parts.logger.info(what, { member, index: entry.index });
+    this.#deps.logger.info(what, { member, index: entry.index });
     schedule();
     return this.#awaitCommit(entry.index, entry.term);
   }
 
   /** Waits for the end of the change that begins at this entry, with its joint steps. */
   async #awaitCommit(index: number, term: number): Promise<AdminOutcome> {
-    const { core, clock } = this.#parts;
+    const { core, clock } = this.#deps;
     const isOver = (): boolean => core.commitIndex >= index && !isJoint(core.committedMembership);
     const leads = (): boolean => core.role === 'leader' && core.term === term;
     await waitUntil(clock, COMMIT_WAIT_MS, () => isOver() || !leads());
@@ -478,7 +478,7 @@ export class Administration {
   }
 
   async transfer(to: string | null): Promise<AdminOutcome> {
-    const { core, clock, nodeId, leadership } = this.#parts;
+    const { core, clock, nodeId, leadership } = this.#deps;
     const fault = await leadership.transfer(to);
     if (fault !== null) return refused(fault);
     const { term } = core;

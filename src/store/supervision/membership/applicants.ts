@@ -10,13 +10,12 @@ import { type HandshakeRefusal, type Hello, refusalOf } from '../../peer/handsha
 import type { MemberAddress } from '../../peer/links.js';
 import { allMembers } from '../../raft/membership.js';
 import type { GroupStatus } from '../../replica/group.js';
-import type { GroupContext } from '../../replica/group-context.js';
+import type { SupervisionContext } from '../context.js';
 import type { Administration } from './administration.js';
-import { hasData } from './cluster-expansion.js';
 import { parseAddress, parseMembers } from './member-addresses.js';
 import type { Members } from './members.js';
 
-export interface ApplicantsParts extends GroupContext {
+export interface ApplicantsDeps extends SupervisionContext {
   readonly administration: Pick<Administration, 'run'>;
   readonly members: Members;
 }
@@ -32,19 +31,19 @@ interface Applicant extends MemberAddress {
 }
 
 export class Applicants {
-  readonly #parts: ApplicantsParts;
+  readonly #deps: ApplicantsDeps;
   /** Applicants that the operator has to add, by id. */
   readonly #awaitingOperator = new Map<string, Applicant>();
   #isAdding = false;
   #nextAddAt = 0;
 
-  constructor(parts: ApplicantsParts) {
-    this.#parts = parts;
+  constructor(deps: ApplicantsDeps) {
+    this.#deps = deps;
   }
 
   /** The nodes that wait for the operator. */
   get waiting(): GroupStatus['applicants'] {
-    const { clock, core } = this.#parts;
+    const { clock, core } = this.#deps;
     const since = clock.monotonic() - APPLICANT_TTL_MS;
     const members = allMembers(core.membership);
     return [...this.#awaitingOperator.values()]
@@ -57,7 +56,7 @@ export class Applicants {
    * added, otherwise null.
    */
   refused(hello: Hello): HandshakeRefusal | null {
-    const { core, nodeId, clock } = this.#parts;
+    const { core, nodeId, clock } = this.#deps;
     const members = allMembers(core.membership);
     const applicant = applicantOf(hello);
     if (applicant === null || hello.to !== nodeId || members.includes(applicant.id)) return null;
@@ -76,15 +75,15 @@ export class Applicants {
   }
 
   #mayJoin({ trusted }: Hello, { host }: MemberAddress): boolean {
-    const { core, machine, members } = this.#parts;
+    const { core, replica, members } = this.#deps;
     if (core.membership.roster.removed.length > 0) return false;
     if (trusted) return true;
     const hosts = allMembers(core.membership).map((id) => members.endpointOf(id)?.host ?? '');
-    return [host, ...hosts].every(isLoopback) && !hasData(core, machine);
+    return [host, ...hosts].every(isLoopback) && !replica.hasData;
   }
 
   async #add({ id, host, port }: MemberAddress): Promise<void> {
-    const { core, clock, administration, logger } = this.#parts;
+    const { core, clock, administration, logger } = this.#deps;
     if (this.#isAdding || core.leader === '' || clock.monotonic() < this.#nextAddAt) return;
     this.#isAdding = true;
     const address = formatEndpoint({ host, port });

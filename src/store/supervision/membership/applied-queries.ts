@@ -13,25 +13,25 @@ interface HeldQuery {
 }
 
 export class AppliedQueries {
-  readonly #machine: { readonly appliedIndex: number };
+  readonly #replica: { readonly appliedIndex: number };
   readonly #clock: Clock;
   readonly #held = new Set<HeldQuery>();
 
-  constructor(machine: { readonly appliedIndex: number }, clock: Clock) {
-    this.#machine = machine;
+  constructor(replica: { readonly appliedIndex: number }, clock: Clock) {
+    this.#replica = replica;
     this.#clock = clock;
   }
 
   async report(topic: string): Promise<string> {
     const index = Number(topic.slice(APPLIED_REPORT.length));
-    if (index > this.#machine.appliedIndex) await this.#hold(index);
-    return String(this.#machine.appliedIndex);
+    if (index > this.#replica.appliedIndex) await this.#hold(index);
+    return String(this.#replica.appliedIndex);
   }
 
   /** Call after applying entries. */
   applied(): void {
     if (this.#held.size === 0) return;
-    for (const query of this.#held) if (query.index <= this.#machine.appliedIndex) query.answer();
+    for (const query of this.#held) if (query.index <= this.#replica.appliedIndex) query.answer();
   }
 
   #hold(index: number): Promise<void> {

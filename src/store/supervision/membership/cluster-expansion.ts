@@ -3,14 +3,11 @@
 // confirmed that it is empty. Until then the node refuses clients, because a peer may have data
 // too.
 
-import type { LoggedRecord } from '../../base/log-entry.js';
-import type { Machine } from '../../machine/machine.js';
 import type { MemberAddress } from '../../peer/links.js';
-import type { RaftCore } from '../../raft/core.js';
-import type { GroupContext } from '../../replica/group-context.js';
+import type { SupervisionContext } from '../context.js';
 import type { Administration } from './administration.js';
 
-export interface OwnClusterParts extends GroupContext {
+export interface ClusterExpansionDeps extends SupervisionContext {
   readonly settled: { readonly newPeers: readonly MemberAddress[] };
   readonly administration: Pick<Administration, 'addAll'>;
   /** Discards the single-node cluster and restarts. */
@@ -21,15 +18,15 @@ const PEER_QUERY_INTERVAL_MS = 1000;
 /** Interval for logging which peers are missing. */
 const LOG_INTERVAL_MS = 10_000;
 
-export class OwnCluster {
-  readonly #parts: OwnClusterParts;
+export class ClusterExpansion {
+  readonly #deps: ClusterExpansionDeps;
   #state: 'alone' | 'asking' | 'decided';
   #nextQueryAt = 0;
   #nextLogAt = 0;
 
-  constructor(parts: OwnClusterParts) {
-    this.#parts = parts;
-    this.#state = parts.settled.newPeers.length === 0 ? 'decided' : 'alone';
+  constructor(deps: ClusterExpansionDeps) {
+    this.#deps = deps;
+    this.#state = deps.settled.newPeers.length === 0 ? 'decided' : 'alone';
   }
 
   get awaitsPeers(): boolean {
@@ -38,25 +35,25 @@ export class OwnCluster {
 
   /** True if this node is about to add `id` to its cluster. */
   awaits(id: string): boolean {
-    return this.awaitsPeers && this.#parts.settled.newPeers.some((peer) => peer.id === id);
+    return this.awaitsPeers && this.#deps.settled.newPeers.some((peer) => peer.id === id);
   }
 
   poll(): void {
-    const { clock, core, machine, reset } = this.#parts;
+    const { clock, core, replica, reset } = this.#deps;
     if (this.#state !== 'alone' || clock.monotonic() < this.#nextQueryAt) return;
-    if (!core.membershipSettled || machine.appliedIndex < core.commitIndex) return;
+    if (!core.membershipSettled || replica.appliedIndex < core.commitIndex) return;
     this.#state = 'asking';
-    if (hasData(core, machine)) void this.#addPeers();
+    if (replica.hasData) void this.#addPeers();
     else reset('it was started with peers, and its single-node cluster is empty');
   }
 
   async #addPeers(): Promise<void> {
-    const { administration, clock, logger } = this.#parts;
-    const { newPeers } = this.#parts.settled;
+    const { administration, clock, logger } = this.#deps;
+    const { newPeers } = this.#deps.settled;
     const { outcome, text } = await administration.addAll(newPeers);
     const now = clock.monotonic();
     this.#state = outcome === 'done' ? 'decided' : 'alone';
-    this.#parts.schedule();
+    this.#deps.schedule();
     this.#nextQueryAt = now + PEER_QUERY_INTERVAL_MS;
     if (outcome === 'done') {
       logger.info('This node has data; adding its peers to its cluster', {
@@ -73,16 +70,6 @@ export class OwnCluster {
       });
     }
   }
-}
-
-/**
- * Whether the node has keys or users, or pending writes that may create them. The node's own
- * writes, such as its configured password, do not count.
- */
-export function hasData(core: RaftCore<LoggedRecord>, machine: Machine): boolean {
-  const { keyspace, users, appliedIndex } = machine;
-  const isBeingWritten = core.tailFrom(appliedIndex + 1).some(({ kind }) => kind === 'batch');
-  return isBeingWritten || keyspace.size > 0 || users.all.length > 1;
 }
 
 function namesOf(peers: readonly MemberAddress[]): string {

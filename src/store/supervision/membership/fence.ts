@@ -5,7 +5,7 @@ import type { Logger } from '../../../observe/logger.js';
 import type { Hello } from '../../peer/handshake.js';
 import type { FenceCause, FenceState } from '../../storage/stable-state.js';
 
-export interface FenceParts {
+export interface FenceDeps {
   readonly nodeId: string;
   /** Resolves when the change is durable. */
   readonly save: (change: FenceState) => Promise<void>;
@@ -22,14 +22,14 @@ const CLAIM_TTL_MS = 5000;
 export class Fence {
   /** Undefined unless the node is fenced. */
   cause: FenceCause | undefined;
-  readonly #parts: FenceParts;
+  readonly #deps: FenceDeps;
   #bootstrapped = false;
   #isSaving = false;
   #claimant = '';
   #claimedAt = Number.NEGATIVE_INFINITY;
 
-  constructor(parts: FenceParts) {
-    this.#parts = parts;
+  constructor(deps: FenceDeps) {
+    this.#deps = deps;
   }
 
   get isUp(): boolean {
@@ -38,7 +38,7 @@ export class Fence {
 
   /** A member of another cluster that currently lists this node as a member; empty for none. */
   get claimedBy(): string {
-    return this.#parts.now() - this.#claimedAt < CLAIM_TTL_MS ? this.#claimant : '';
+    return this.#deps.now() - this.#claimedAt < CLAIM_TTL_MS ? this.#claimant : '';
   }
 
   /** Takes over the stored state. Call this before the node contacts peers or serves clients. */
@@ -49,7 +49,7 @@ export class Fence {
 
   /** Records that this node starts a cluster alone, from an empty directory. */
   async noteBootstrap(): Promise<void> {
-    await this.#parts.save({ bootstrapped: true });
+    await this.#deps.save({ bootstrapped: true });
     this.#bootstrapped = true;
   }
 
@@ -57,10 +57,10 @@ export class Fence {
   raise(cause: FenceCause, reason: string): void {
     if (this.isUp || this.#isSaving) return;
     this.#isSaving = true;
-    this.#parts.save({ fence: cause }).then(() => {
+    this.#deps.save({ fence: cause }).then(() => {
       this.#isSaving = false;
       this.#enforce(cause, reason);
-    }, this.#parts.fatal);
+    }, this.#deps.fatal);
   }
 
   /**
@@ -72,11 +72,11 @@ export class Fence {
     // The ID may be unauthenticated, and it appears in INFO.
     const member = nodeId.replace(/[^\w.-]/g, '?').slice(0, 64);
     this.#claimant = member;
-    this.#claimedAt = this.#parts.now();
+    this.#claimedAt = this.#deps.now();
     if (trusted && isSoleMember && this.#bootstrapped) {
       this.raise('duplicate', `the cluster of ${member} lists this node as a member`);
     } else if (isNew) {
-      this.#parts.logger.warn('Possible split brain: another cluster lists this node as a member', {
+      this.#deps.logger.warn('Possible split brain: another cluster lists this node as a member', {
         member,
         authenticated: trusted,
         next: 'helios-cli doctor',
@@ -87,21 +87,21 @@ export class Fence {
   /** Lifts the fence of a duplicate cluster, permanently. */
   async lift(): Promise<void> {
     try {
-      await this.#parts.save({ fence: undefined, bootstrapped: false });
+      await this.#deps.save({ fence: undefined, bootstrapped: false });
     } catch (error) {
-      this.#parts.fatal(error);
+      this.#deps.fatal(error);
       throw error;
     }
     this.#bootstrapped = false;
     this.cause = undefined;
-    this.#parts.onChange?.();
-    this.#parts.logger.warn('An operator lifted the fence');
+    this.#deps.onChange?.();
+    this.#deps.logger.warn('An operator lifted the fence');
   }
 
   #enforce(cause: FenceCause, reason: string): void {
-    const { nodeId, logger } = this.#parts;
+    const { nodeId, logger } = this.#deps;
     this.cause = cause;
-    this.#parts.onChange?.();
+    this.#deps.onChange?.();
     if (cause === 'recovery') {
       logger.warn('The cluster was recovered without this node', { reason });
       return;

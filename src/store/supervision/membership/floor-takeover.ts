@@ -4,30 +4,30 @@
 import { FLOOR_LEVEL } from '../../../base/feature-levels.js';
 import type { AdminOutcome } from '../../peer/admin-codec.js';
 import { allMembers } from '../../raft/membership.js';
-import type { GroupContext } from '../../replica/group-context.js';
+import type { SupervisionContext } from '../context.js';
 import type { PeerCheck } from './peer-check.js';
 
 /** A leader that can raise the level does so within this time. Also the retry interval. */
 const PATIENCE_MS = 2000;
 
-export interface FloorTakeoverParts extends GroupContext {
+export interface FloorTakeoverDeps extends SupervisionContext {
   readonly peerCheck: Pick<PeerCheck, 'lastGreeting'>;
   readonly askLeader: (words: readonly string[]) => Promise<AdminOutcome>;
 }
 
 export class FloorTakeover {
-  readonly #parts: FloorTakeoverParts;
+  readonly #deps: FloorTakeoverDeps;
   /** Monotonic ms. Null while there is nothing to take over. */
   #askAt: number | null = null;
   #isAsking = false;
   #loggedObstacle = '';
 
-  constructor(parts: FloorTakeoverParts) {
-    this.#parts = parts;
+  constructor(deps: FloorTakeoverDeps) {
+    this.#deps = deps;
   }
 
   poll(): void {
-    const { core, clock } = this.#parts;
+    const { core, clock } = this.#deps;
     const isFollowing = core.role === 'follower' && core.leader !== '';
     if (core.membership.roster.level >= FLOOR_LEVEL || !isFollowing || this.#isAsking) {
       this.#askAt = null;
@@ -38,7 +38,7 @@ export class FloorTakeover {
   }
 
   async #askForLeadership(): Promise<void> {
-    const { core, logger } = this.#parts;
+    const { core, logger } = this.#deps;
     this.#isAsking = true;
     const obstacle = this.#obstacle() ?? (await this.#transfer());
     this.#isAsking = false;
@@ -53,7 +53,7 @@ export class FloorTakeover {
   }
 
   #obstacle(): string | null {
-    const { core, nodeId, links, peerCheck } = this.#parts;
+    const { core, nodeId, links, peerCheck } = this.#deps;
     const capped = allMembers(core.membership).filter(
       (id) =>
         links.isUp(id) && (peerCheck.lastGreeting(id)?.offeredLevel ?? FLOOR_LEVEL) < FLOOR_LEVEL,
@@ -64,7 +64,7 @@ export class FloorTakeover {
   }
 
   async #transfer(): Promise<string | null> {
-    const { outcome, text } = await this.#parts.askLeader(['transfer', this.#parts.nodeId]);
+    const { outcome, text } = await this.#deps.askLeader(['transfer', this.#deps.nodeId]);
     return outcome === 'done' ? null : `the leader did not transfer leadership: ${text}`;
   }
 }

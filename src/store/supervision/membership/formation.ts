@@ -7,11 +7,12 @@ import { nextBackoffMs } from '../../../base/async/backoff.js';
 import { formatEndpoint } from '../../../config/endpoint.js';
 import type { LogFields } from '../../../observe/logger.js';
 import type { MemberAddress } from '../../peer/links.js';
-import type { GroupContext } from '../../replica/group-context.js';
+import type { SupervisionContext } from '../context.js';
 import { parseAddress, parseMembers } from './member-addresses.js';
 import type { LastGreeting, PeerCheck } from './peer-check.js';
 
-export interface FormationParts extends Pick<GroupContext, 'nodeId' | 'core' | 'clock' | 'logger'> {
+export interface FormationDeps
+  extends Pick<SupervisionContext, 'nodeId' | 'core' | 'clock' | 'logger'> {
   readonly peerCheck: PeerCheck;
   /** The members this node was started with. */
   readonly known: readonly MemberAddress[];
@@ -28,7 +29,7 @@ const FIRST_LOG_DELAY_MS = 2000;
 const INVITATION_TTL_MS = 15_000;
 
 export class Formation {
-  readonly #parts: FormationParts;
+  readonly #deps: FormationDeps;
   #nextLogAt: number;
   #lastLoggedReason = '';
   #mayBootstrap = true;
@@ -37,9 +38,9 @@ export class Formation {
   #invitedUntil = 0;
   #logBackoffMs = LOG_INTERVAL_MS;
 
-  constructor(parts: FormationParts) {
-    this.#parts = parts;
-    this.#nextLogAt = parts.clock.monotonic() + FIRST_LOG_DELAY_MS;
+  constructor(deps: FormationDeps) {
+    this.#deps = deps;
+    this.#nextLogAt = deps.clock.monotonic() + FIRST_LOG_DELAY_MS;
     this.poll();
   }
 
@@ -48,7 +49,7 @@ export class Formation {
    * reservation, if any.
    */
   invite(clusterId: string): string {
-    const now = this.#parts.clock.monotonic();
+    const now = this.#deps.clock.monotonic();
     if (now < this.#invitedUntil && clusterId !== this.#invitedBy) return this.#invitedBy;
     this.#invitedBy = clusterId;
     this.#invitedUntil = now + INVITATION_TTL_MS;
@@ -58,7 +59,7 @@ export class Formation {
 
   /** Called at each tick. */
   poll(): void {
-    const { core, clock } = this.#parts;
+    const { core, clock } = this.#deps;
     const missing = this.#clusterExists()
       ? []
       : [...this.#unconfirmedMembers(), ...this.#unlistedSurvivors()];
@@ -71,7 +72,7 @@ export class Formation {
 
   /** Logs the reason for waiting, with backoff. A new reason is logged immediately. */
   #logWaiting(missing: readonly MemberAddress[]): void {
-    const { clock, logger } = this.#parts;
+    const { clock, logger } = this.#deps;
     const now = clock.monotonic();
     if (now < this.#nextLogAt && this.#lastLoggedReason === '') return;
     const [why, fields] = this.#waitReason(missing);
@@ -87,13 +88,13 @@ export class Formation {
   }
 
   #clusterExists(): boolean {
-    const { core } = this.#parts;
+    const { core } = this.#deps;
     return core.admission !== 'new' || core.lastIndex > 0;
   }
 
   /** Members that have not yet reported an empty log and the same peer list. */
   #unconfirmedMembers(): MemberAddress[] {
-    const { known, without, nodeId, peerCheck } = this.#parts;
+    const { known, without, nodeId, peerCheck } = this.#deps;
     return known.filter(({ id }) => {
       if (id === nodeId) return false;
       const greeting = peerCheck.lastGreeting(id);
@@ -104,18 +105,18 @@ export class Formation {
   }
 
   #unlistedSurvivors(): MemberAddress[] {
-    const { unlistedWithData, unlisted } = this.#parts.peerCheck;
+    const { unlistedWithData, unlisted } = this.#deps.peerCheck;
     return [...unlistedWithData].flatMap((id) => parseAddress(id, unlisted.get(id) ?? '') ?? []);
   }
 
   /** Peer lists that merely overlap could each form a quorum, causing split brain. */
   #hasSamePeerList({ members }: LastGreeting): boolean {
     const theirs = idsOf(parseMembers(members) ?? []);
-    return theirs === idsOf(this.#parts.known);
+    return theirs === idsOf(this.#deps.known);
   }
 
   #waitReason(missing: readonly MemberAddress[]): [why: string, fields: LogFields] {
-    const { peerCheck, known } = this.#parts;
+    const { peerCheck, known } = this.#deps;
     const greeted = missing.flatMap(({ id }) => peerCheck.lastGreeting(id) ?? []);
     const withData = missing.filter(({ id }) => {
       const greeting = peerCheck.lastGreeting(id);

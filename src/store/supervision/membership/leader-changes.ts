@@ -6,33 +6,33 @@ import { formatEndpoint } from '../../../config/endpoint.js';
 import { allMembers } from '../../raft/membership.js';
 import { withVouchers } from '../../raft/roster.js';
 import type { Membership, PeerStatus, Roster, RosterMember } from '../../raft/types.js';
-import type { Capacities } from '../../replica/capacity.js';
 import type { Config } from '../../settings/load.js';
 import { STEADY_MS } from '../health/health-history.js';
+import type { Capacities } from './capacities.js';
 import { declaredPlacement } from './declared-placement.js';
 import { levelRefusal, offeredLevel } from './level-offer.js';
 import { parseAddress } from './member-addresses.js';
 import type { MemberFacts, MemberLookup, PlannedChange } from './member-facts.js';
-import type { Members, MembersParts } from './members.js';
+import type { Members, MembersDeps } from './members.js';
 import { firstRoster, planChange } from './membership-plan.js';
 import type { LastGreeting } from './peer-check.js';
 import { planReplacement, wantedVoters } from './voter-plan.js';
 
-export interface LeaderChangesParts extends MembersParts {
+export interface LeaderChangesDeps extends MembersDeps {
   readonly config: Pick<Config, 'raftReplaceAfter'>;
   readonly members: Members;
   readonly capacities: Capacities;
   readonly newUuid: () => string;
 }
 
-type GroupCore = LeaderChangesParts['core'];
+type GroupCore = LeaderChangesDeps['core'];
 
 /** Refused members retry the handshake twice per second, so an older greeting is stale. */
 const GREETING_TTL_MS = 2000;
 const LEARNER_CHECK_INTERVAL_MS = 100;
 
 export class LeaderChanges {
-  readonly #parts: LeaderChangesParts;
+  readonly #deps: LeaderChangesDeps;
   /** Learners that have replicated the log as of the previous check. */
   #caughtUpLearners: ReadonlySet<string> = new Set();
   #lastIndexAtCheck = 0;
@@ -46,23 +46,23 @@ export class LeaderChanges {
   /** End of the cooldown after a replacement, monotonic ms. */
   #replaceAt = 0;
 
-  constructor(parts: LeaderChangesParts) {
-    this.#parts = parts;
-    this.#learnersCheckedAt = parts.clock.monotonic();
+  constructor(deps: LeaderChangesDeps) {
+    this.#deps = deps;
+    this.#learnersCheckedAt = deps.clock.monotonic();
   }
 
   /** Looks up a member's current state. */
-  readonly facts: MemberLookup = (id) => this.#memberLookup(this.#parts.core.status().peers)(id);
+  readonly facts: MemberLookup = (id) => this.#memberLookup(this.#deps.core.status().peers)(id);
 
   /** Builds the roster for the first entry of a new log. */
   firstRoster(initial: Membership): Roster {
-    const { newUuid } = this.#parts;
+    const { newUuid } = this.#deps;
     return firstRoster(initial, (id) => this.#factsOf(id, undefined), newUuid());
   }
 
   /** Leader: appends the change. This node vouches for the keys that are new in it. */
   propose({ voters, learners, roster }: PlannedChange): ReturnType<GroupCore['proposeMembership']> {
-    const { core, net, nodeId } = this.#parts;
+    const { core, net, nodeId } = this.#deps;
     const known = core.membership.roster.members.map(({ key }) => key);
     const vouchers = roster.members.flatMap(({ id, key }) => {
       if (key === '' || known.includes(key)) return [];
@@ -73,11 +73,11 @@ export class LeaderChanges {
 
   /** Makes the next automatic change, if this node is the leader. */
   poll(): void {
-    const { core } = this.#parts;
+    const { core } = this.#deps;
     const led = this.#isLeader;
     this.#isLeader = core.role === 'leader';
     const peers = this.#isLeader ? core.status().peers : [];
-    this.#parts.times.observe(peers);
+    this.#deps.times.observe(peers);
     if (!this.#isLeader) return;
     if (!led) {
       this.#caughtUpLearners = new Set();
@@ -95,7 +95,7 @@ export class LeaderChanges {
 
   /** False if the core refuses the change for now. */
   #tryPropose(change: PlannedChange): boolean {
-    const { core, logger } = this.#parts;
+    const { core, logger } = this.#deps;
     assertAutomaticChange(core.membership, change);
     const { what, member } = change;
     const result = this.propose(change);
@@ -106,7 +106,7 @@ export class LeaderChanges {
 
   /** The cooldown outlasts a failover, because a new leader measures unreachability from zero. */
   #replaceLostVoter(facts: MemberLookup): void {
-    const { core, config, clock, logger } = this.#parts;
+    const { core, config, clock, logger } = this.#deps;
     const { roster } = core.membership;
     const afterMs = config.raftReplaceAfter;
     if (roster.replication === undefined || afterMs === 0 || !core.membershipSettled) return;
@@ -130,12 +130,12 @@ export class LeaderChanges {
     for (const { id, state, match } of peers) {
       if (state !== 'replicate' || this.#replicatingPeers.has(id)) continue;
       this.#replicatingPeers.add(id);
-      this.#parts.logger.info('Log replication successful', { peer: id, matchIndex: match });
+      this.#deps.logger.info('Log replication successful', { peer: id, matchIndex: match });
     }
   }
 
   #logTooSmall(peers: readonly PeerStatus[]): void {
-    const { capacities, logger } = this.#parts;
+    const { capacities, logger } = this.#deps;
     for (const { id } of peers) {
       const reason = capacities.refusal(id);
       if (reason === null) {
@@ -148,7 +148,7 @@ export class LeaderChanges {
   }
 
   #checkLearners(peers: readonly PeerStatus[]): void {
-    const { core, clock } = this.#parts;
+    const { core, clock } = this.#deps;
     if (clock.monotonic() - this.#learnersCheckedAt < LEARNER_CHECK_INTERVAL_MS) return;
     // A learner that may not vote yet would be a useless voter: a quorum might depend on it.
     const level = peers.filter(
@@ -167,7 +167,7 @@ export class LeaderChanges {
 
   /** A node whose program is too old counts as absent, so that it is never added to the roster. */
   #usableGreeting(nodeId: string): LastGreeting | null {
-    const { core, peerCheck } = this.#parts;
+    const { core, peerCheck } = this.#deps;
     const greeting = peerCheck.lastGreeting(nodeId);
     if (greeting === null) return null;
     const refusal = levelRefusal(greeting, core.membership.roster.level);
@@ -175,15 +175,15 @@ export class LeaderChanges {
   }
 
   #factsOf(id: string, peer: PeerStatus | undefined): MemberFacts {
-    const { nodeId, uuid, level, raftAddress, members, links, clock, net } = this.#parts;
+    const { nodeId, uuid, level, raftAddress, members, links, clock, net } = this.#deps;
     const knownAddress = members.addressOf(id);
-    const standing = this.#parts.health.standingOf(id, peer?.alive ?? false);
+    const fitness = this.#deps.health.fitnessOf(id, peer?.alive ?? false);
     if (id === nodeId) {
       const own = { uuid, key: net.key, address: raftAddress };
-      const declared = declaredPlacement(this.#parts.profile);
-      const offered = offeredLevel(level, this.#parts.profile);
+      const declared = declaredPlacement(this.#deps.profile);
+      const offered = offeredLevel(level, this.#deps.profile);
       const seen = { ...own, admitted: true, level: offered, fresh: true, declared };
-      return { seen, standing, caughtUp: true, reachedAt: '', knownAddress };
+      return { seen, fitness, caughtUp: true, reachedAt: '', knownAddress };
     }
     const greeting = this.#usableGreeting(id);
     const seen = greeting && {
@@ -199,19 +199,19 @@ export class LeaderChanges {
     };
     const endpoint = links.endpointOf(id);
     const reachedAt = endpoint === null ? '' : formatEndpoint(endpoint);
-    const tooSmall = this.#parts.capacities.refusal(id);
-    const times = this.#parts.times.timesOf(id);
+    const tooSmall = this.#deps.capacities.refusal(id);
+    const times = this.#deps.times.timesOf(id);
     // Under load, a member behind a long link is always a round trip behind.
     const caughtUp = this.#caughtUpLearners.has(id) || (times.keepsUpMs ?? 0) >= STEADY_MS;
     const healthyMs = tooSmall || members.stopping.has(id) ? null : times.healthyMs;
     // The times are those of the last poll, and the member may have returned since.
-    const lostMs = standing.acknowledges ? null : times.lostMs;
+    const lostMs = fitness.acknowledges ? null : times.lostMs;
     return {
       ...times,
       lostMs,
       healthyMs,
       seen,
-      standing,
+      fitness,
       caughtUp,
       tooSmall,
       reachedAt,

@@ -5,7 +5,7 @@
 import type { Clock, Timer } from '../../../platform/time/clock.js';
 import type { AdminOutcome, AdminRequest, AdminResponse } from '../../peer/admin-codec.js';
 
-export interface LeaderRequestsParts {
+export interface LeaderRequestsDeps {
   readonly nodeId: string;
   /** The leader if it can be reached; otherwise empty. */
   readonly leader: () => string;
@@ -41,16 +41,16 @@ const REQUESTS_MAX = 64;
 const NO_LEADER = refused('no leader is known here; retry later or on another node');
 
 export class LeaderRequests {
-  readonly #parts: LeaderRequestsParts;
+  readonly #deps: LeaderRequestsDeps;
   readonly #pending = new Set<Request>();
 
-  constructor(parts: LeaderRequestsParts) {
-    this.#parts = parts;
+  constructor(deps: LeaderRequestsDeps) {
+    this.#deps = deps;
   }
 
   /** Never rejects. */
   ask(words: readonly string[]): Promise<AdminOutcome> {
-    const { clock, leader } = this.#parts;
+    const { clock, leader } = this.#deps;
     const to = leader();
     if (to === '') return Promise.resolve(NO_LEADER);
     if (this.#pending.size >= REQUESTS_MAX) {
@@ -94,7 +94,7 @@ export class LeaderRequests {
   /** Resends pending requests after a leader change. Call periodically. */
   follow(): void {
     if (this.#pending.size === 0) return;
-    const { leader, nodeId, clock } = this.#parts;
+    const { leader, nodeId, clock } = this.#deps;
     const to = leader();
     for (const request of this.#pending) {
       // A locally executed request completes by itself, even if this node is deposed.
@@ -107,7 +107,7 @@ export class LeaderRequests {
   }
 
   #send(request: Request): void {
-    const { nodeId, execute, send, newId } = this.#parts;
+    const { nodeId, execute, send, newId } = this.#deps;
     const id = newId();
     const { words, mayHaveRun: again, to } = request;
     request.id = id;
@@ -122,7 +122,7 @@ export class LeaderRequests {
     request.to = '';
     request.id = 0;
     request.mayHaveRun ||= mayHaveRun;
-    request.since = this.#parts.clock.monotonic();
+    request.since = this.#deps.clock.monotonic();
   }
 
   #retry(request: Request, to: string): void {

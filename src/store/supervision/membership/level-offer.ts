@@ -12,8 +12,8 @@ import {
   refusalOf,
 } from '../../peer/handshake.js';
 import { allMembers } from '../../raft/membership.js';
-import type { GroupContext } from '../../replica/group-context.js';
 import type { Config } from '../../settings/load.js';
+import type { SupervisionContext } from '../context.js';
 
 /** `offer LEVEL` has no response. */
 export const OFFER_REQUEST = 'offer';
@@ -49,7 +49,7 @@ export function levelRefusal(
   return refusalOf(reason, '', 'version');
 }
 
-export interface LevelOfferParts extends GroupContext {
+export interface LevelOfferDeps extends SupervisionContext {
   /** The highest feature level this node supports. */
   readonly level: number;
   /** The settings at start-up. `profile` has the present cap. */
@@ -59,19 +59,19 @@ export interface LevelOfferParts extends GroupContext {
 }
 
 export class LevelOffer {
-  readonly #parts: LevelOfferParts;
+  readonly #deps: LevelOfferDeps;
   #offered: number;
   /** Set once a peer may have seen another offer. */
   #hasChanged = false;
   #nextAnnouncementAt = 0;
 
-  constructor(parts: LevelOfferParts) {
-    this.#parts = parts;
-    this.#offered = offeredLevel(parts.level, offerProfile(parts.config.maxFeatureLevel));
+  constructor(deps: LevelOfferDeps) {
+    this.#deps = deps;
+    this.#offered = offeredLevel(deps.level, offerProfile(deps.config.maxFeatureLevel));
   }
 
   poll(): void {
-    const { core, clock, level, profile } = this.#parts;
+    const { core, clock, level, profile } = this.#deps;
     const offered = offeredLevel(level, profile);
     if (offered !== this.#offered) {
       this.#offered = offered;
@@ -87,7 +87,7 @@ export class LevelOffer {
 
   /** All members are told, because any of them may be the next leader. */
   #announce(): void {
-    const { core, links, notify } = this.#parts;
+    const { core, links, notify } = this.#deps;
     for (const id of allMembers(core.membership)) {
       if (links.isUp(id)) notify(id, [OFFER_REQUEST, String(this.#offered)]);
     }

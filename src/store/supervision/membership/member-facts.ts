@@ -1,6 +1,6 @@
 // The input and the output of the functions that plan membership changes.
 
-import type { Standing } from '../../../base/protocol/conditions.js';
+import type { Fitness } from '../../../base/protocol/conditions.js';
 import type { Roster } from '../../raft/types.js';
 import type { HealthTimes } from '../health/health-history.js';
 import type { DeclaredPlacement } from './declared-placement.js';
@@ -9,8 +9,8 @@ import type { DeclaredPlacement } from './declared-placement.js';
 export interface MemberFacts extends Partial<HealthTimes> {
   /** Data from the member's last handshake; null if it never connected. */
   readonly seen: SeenMember | null;
-  /** The standing of the member with the roster's UUID. */
-  readonly standing: Standing;
+  /** The fitness of the member with the roster's UUID. */
+  readonly fitness: Fitness;
   /** True if the member has replicated the log as of the previous check. */
   readonly caughtUp: boolean;
   /** Why the data does not fit into its memory, if it does not. */

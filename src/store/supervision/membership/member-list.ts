@@ -8,16 +8,16 @@ import { priorityOf } from '../../raft/placement.js';
 import { rosterMember } from '../../raft/roster.js';
 import type { Membership } from '../../raft/types.js';
 import type { MemberInfo, MembershipStatus } from '../../replica/group.js';
-import type { GroupContext } from '../../replica/group-context.js';
+import type { SupervisionContext } from '../context.js';
 import type { GroupHealth } from '../health/group-health.js';
-import type { StandingTimes } from '../health/health-history.js';
+import type { HealthHistory } from '../health/health-history.js';
 
-export interface ListSources extends Pick<GroupContext, 'nodeId' | 'core' | 'links'> {
+export interface ListSources extends Pick<SupervisionContext, 'nodeId' | 'core' | 'links'> {
   /** Where clients reach this node, `host:port`. */
   readonly respAddress: string;
   readonly profile: MemberProfile;
   readonly health: GroupHealth;
-  readonly times: StandingTimes;
+  readonly times: HealthHistory;
 }
 
 /** Additional state of a member, tracked by Members. */
@@ -47,7 +47,7 @@ export function listMembers(
       program = '',
       tlsPort = '',
     } = (own ? profile : links.identityOf(id)) ?? {};
-    const conditions = conditionNames(health.standingOf(id, progress?.alive).conditions);
+    const conditions = conditionNames(health.fitnessOf(id, progress?.alive).conditions);
     const match = own ? status.durableIndex : (progress?.match ?? 0);
     return {
       id,

@@ -6,7 +6,7 @@ import type { AdminRequest, AdminResponse } from '../../peer/admin-codec.js';
 import type { Reports } from '../../replica/group.js';
 import { APPLIED_HOLD_MS, APPLIED_REPORT } from './applied-queries.js';
 
-export interface MemberReportsParts {
+export interface MemberReportsDeps {
   readonly nodeId: string;
   /** The other members that can be reached. */
   readonly others: () => readonly string[];
@@ -26,15 +26,15 @@ const DEFAULT_TIMEOUT_MS = 300;
 export class MemberReports implements Reports {
   own: Reports['own'] = () => '';
   obey: Reports['obey'] = async () => '';
-  readonly #parts: MemberReportsParts;
+  readonly #deps: MemberReportsDeps;
   readonly #callbacksById = new Map<number, (response: AdminResponse | null) => void>();
 
-  constructor(parts: MemberReportsParts) {
-    this.#parts = parts;
+  constructor(deps: MemberReportsDeps) {
+    this.#deps = deps;
   }
 
   async ask(what = '', timeoutMs = DEFAULT_TIMEOUT_MS): Promise<ReadonlyMap<string, string>> {
-    const { nodeId, others } = this.#parts;
+    const { nodeId, others } = this.#deps;
     const reports = new Map([[nodeId, this.own(what)]]);
     const ask = async (id: string): Promise<void> => {
       const response = await this.askMember(id, what, timeoutMs);
@@ -45,14 +45,14 @@ export class MemberReports implements Reports {
   }
 
   async awaitApplied(id: string, index: number): Promise<number | null> {
-    this.#parts.onAwaitApplied();
+    this.#deps.onAwaitApplied();
     const response = await this.askMember(id, APPLIED_REPORT + index, 2 * APPLIED_HOLD_MS);
     const applied = response?.outcome === 'done' ? Number(response.text) : Number.NaN;
     return Number.isSafeInteger(applied) ? applied : null;
   }
 
   async order(id: string, order: string, timeoutMs: number): Promise<string | null> {
-    if (!this.#parts.others().includes(id)) return null;
+    if (!this.#deps.others().includes(id)) return null;
     const response = await this.askMember(id, ORDER_REPORT + order, timeoutMs);
     return response?.outcome === 'done' ? response.text : null;
   }
@@ -63,7 +63,7 @@ export class MemberReports implements Reports {
 
   /** Null if the member does not answer in time. */
   askMember(to: string, what: string, withinMs: number): Promise<AdminResponse | null> {
-    const { newId, send, clock } = this.#parts;
+    const { newId, send, clock } = this.#deps;
     const id = newId();
     return new Promise((resolve) => {
       const limit = clock.after(withinMs, () => this.#callbacksById.get(id)?.(null));

@@ -10,9 +10,9 @@ import { allMembers, membershipOf } from '../../raft/membership.js';
 import { rosterMember } from '../../raft/roster.js';
 import type { Membership, Roster } from '../../raft/types.js';
 import type { MemberInfo, MembershipStatus } from '../../replica/group.js';
-import type { GroupContext } from '../../replica/group-context.js';
+import type { SupervisionContext } from '../context.js';
 import type { GroupHealth } from '../health/group-health.js';
-import type { StandingTimes } from '../health/health-history.js';
+import type { HealthHistory } from '../health/health-history.js';
 import type { Fence } from './fence.js';
 import { offeredLevel } from './level-offer.js';
 import { formatMembers, parseAddress } from './member-addresses.js';
@@ -20,7 +20,7 @@ import { listMembers, pendingChange } from './member-list.js';
 import type { PeerCheck } from './peer-check.js';
 import type { TimelineGuard } from './timeline-guard.js';
 
-export interface MembersParts extends GroupContext {
+export interface MembersDeps extends SupervisionContext {
   readonly uuid: string;
   /** The highest feature level this node supports. */
   readonly level: number;
@@ -34,7 +34,7 @@ export interface MembersParts extends GroupContext {
   readonly setAsideLog: SetAsideLog | undefined;
   readonly peerCheck: PeerCheck;
   readonly health: GroupHealth;
-  readonly times: StandingTimes;
+  readonly times: HealthHistory;
   readonly timelines: TimelineGuard;
   readonly fence: Fence;
   /** Called when a roster is committed. */
@@ -49,7 +49,7 @@ const OLD_LINK_GRACE_MS = 1000;
 export class Members {
   /** Members that announced a graceful shutdown and have not reconnected. */
   readonly stopping = new Set<string>();
-  readonly #parts: MembersParts;
+  readonly #deps: MembersDeps;
   /** The membership for which the links were last updated. */
   #membership: Membership | null = null;
   #committed: Membership | null = null;
@@ -65,14 +65,14 @@ export class Members {
   #savedMembership: Membership | null = null;
   #keyAnnouncedAt = Number.NEGATIVE_INFINITY;
 
-  constructor(parts: MembersParts) {
-    this.#parts = parts;
+  constructor(deps: MembersDeps) {
+    this.#deps = deps;
   }
 
   /** The identity that this node sends in a handshake. */
   identity(): MemberIdentity {
-    const { nodeId, uuid, level, respAddress, raftAddress, profile } = this.#parts;
-    const { core, peerCheck } = this.#parts;
+    const { nodeId, uuid, level, respAddress, raftAddress, profile } = this.#deps;
+    const { core, peerCheck } = this.#deps;
     const { clusterId } = peerCheck;
     const members = formatMembers(this.#addressesOf(core.membership));
     const standing = core.admission;
@@ -80,7 +80,7 @@ export class Members {
       nodeId,
       uuid,
       clusterId,
-      timeline: this.#parts.timelines.current,
+      timeline: this.#deps.timelines.current,
       standing,
       level,
       respAddress,
@@ -92,13 +92,13 @@ export class Members {
 
   /** The handshake that invites `newcomer`, which it lists as a member. */
   invitation(newcomer: MemberAddress): MemberIdentity {
-    const list = [...this.#addressesOf(this.#parts.core.membership), newcomer];
+    const list = [...this.#addressesOf(this.#deps.core.membership), newcomer];
     return { ...this.identity(), members: formatMembers(list) };
   }
 
   /** Raft address of a member, `host:port`; empty if it is not known. */
   addressOf(id: string): string {
-    const { core, nodeId, raftAddress, peerCheck, known } = this.#parts;
+    const { core, nodeId, raftAddress, peerCheck, known } = this.#deps;
     // The roster's address may be outdated, or missing if this node started alone.
     if (id === nodeId) return raftAddress;
     const address = rosterMember(core.membership.roster, id)?.address ?? '';
@@ -114,17 +114,17 @@ export class Members {
 
   /** The members that refuse this node's connections, with their reasons. */
   get refusedBy(): ReadonlyMap<string, string> {
-    return this.#parts.peerCheck.refusals;
+    return this.#deps.peerCheck.refusals;
   }
 
   /** This node is removed or fenced: it does not campaign, and refuses clients. */
   get gone(): boolean {
-    return this.#wasRemoved || this.#parts.fence.isUp;
+    return this.#wasRemoved || this.#deps.fence.isUp;
   }
 
   /** Whether this node knows that it has been removed. */
   get removed(): boolean {
-    const { core, nodeId, uuid, fence, peerCheck } = this.#parts;
+    const { core, nodeId, uuid, fence, peerCheck } = this.#deps;
     if (fence.isUp || this.#peerReportedRemoval) return true;
     // After a restart, no leader tells a removed node which of its entries are committed.
     if (peerCheck.storedRoster.removed.includes(uuid)) return true;
@@ -141,8 +141,8 @@ export class Members {
   }
 
   list(): MemberInfo[] {
-    const { core, peerCheck } = this.#parts;
-    return listMembers(this.#parts, this.#formerMembership() ?? core.membership, (id) => ({
+    const { core, peerCheck } = this.#deps;
+    return listMembers(this.#deps, this.#formerMembership() ?? core.membership, (id) => ({
       address: this.addressOf(id),
       heardRespAddress: core.leader === '' ? (peerCheck.respAddresses.get(id) ?? '') : '',
       announcedShutdown: this.stopping.has(id),
@@ -151,7 +151,7 @@ export class Members {
 
   /** For `doctor`, a node that has lost its log and finds no leader lists the members that it knew. */
   #formerMembership(): Membership | null {
-    const { core, peerCheck, known, setAsideLog } = this.#parts;
+    const { core, peerCheck, known, setAsideLog } = this.#deps;
     if (core.admission !== 'joining' || core.lastIndex > 0 || core.leader !== '') return null;
     const roster = peerCheck.storedRoster;
     const idsOf = (votes: boolean): string[] =>
@@ -162,17 +162,17 @@ export class Members {
   }
 
   get clusterId(): string {
-    const { core, peerCheck } = this.#parts;
+    const { core, peerCheck } = this.#deps;
     return peerCheck.clusterId || core.membership.roster.clusterId;
   }
 
   hasMemberWithKey(key: string): boolean {
-    const { membership } = this.#parts.core;
+    const { membership } = this.#deps.core;
     return allMembers(membership).some((id) => rosterMember(membership.roster, id)?.key === key);
   }
 
   peerRuns(): Map<string, string> {
-    const { core, links } = this.#parts;
+    const { core, links } = this.#deps;
     const isRunning = (id: string): boolean => links.isUp(id) && !this.stopping.has(id);
     const running = allMembers(core.membership).filter(isRunning);
     return new Map(running.map((id) => [id, links.identityOf(id)?.runId ?? '']));
@@ -180,11 +180,11 @@ export class Members {
 
   /** Undefined once this node has data again. */
   get setAsideLog(): SetAsideLog | undefined {
-    return this.#parts.core.lastIndex === 0 ? this.#parts.setAsideLog : undefined;
+    return this.#deps.core.lastIndex === 0 ? this.#deps.setAsideLog : undefined;
   }
 
   status(): MembershipStatus {
-    const { core, uuid, level, profile, timelines, fence } = this.#parts;
+    const { core, uuid, level, profile, timelines, fence } = this.#deps;
     const { roster } = core.membership;
     return {
       clusterId: this.clusterId,
@@ -216,12 +216,12 @@ export class Members {
   alsoDial(addresses: ReadonlyMap<string, string>): void {
     this.#discoveredAddresses = addresses;
     this.#membership = null;
-    this.#parts.schedule();
+    this.#deps.schedule();
   }
 
   /** Updates the links to match the current membership. Call at the end of a turn. */
   updateLinks(): void {
-    const { core, peerCheck, links } = this.#parts;
+    const { core, peerCheck, links } = this.#deps;
     const { membership, committedMembership } = core;
     const same = membership === this.#membership && committedMembership === this.#committed;
     if (same && peerCheck.changes === this.#seenPeerChanges) return;
@@ -234,7 +234,7 @@ export class Members {
     const old = this.#dialTargets.filter(({ id }) => !targets.some((target) => target.id === id));
     links.setMembers([...targets, ...old]);
     this.#dialTargets = targets;
-    this.#closeOldLinksAt = this.#parts.clock.monotonic() + OLD_LINK_GRACE_MS;
+    this.#closeOldLinksAt = this.#deps.clock.monotonic() + OLD_LINK_GRACE_MS;
     links.recheck((member) => peerCheck.isAccepted(member) || !members.includes(member.nodeId));
   }
 
@@ -243,7 +243,7 @@ export class Members {
    * was just found removed.
    */
   poll(): boolean {
-    const { core, onCommitted, nodeId, logger } = this.#parts;
+    const { core, onCommitted, nodeId, logger } = this.#deps;
     this.#closeOldLinks();
     this.#announceNewKey();
     const committed = core.committedMembership;
@@ -254,7 +254,7 @@ export class Members {
     const { removed } = this;
     if (removed === this.#wasRemoved) return false;
     this.#wasRemoved = removed;
-    if (removed && this.#parts.fence.cause !== 'diverged') {
+    if (removed && this.#deps.fence.cause !== 'diverged') {
       const next = `stop it, or RAFT.RESET ${nodeId} and add it again`;
       logger.error('This node was removed from the cluster and refuses clients', { nodeId, next });
     }
@@ -263,7 +263,7 @@ export class Members {
 
   /** Reconnects after a key rotation, because the leader learns keys from handshakes. */
   #announceNewKey(): void {
-    const { core, nodeId, net, links, clock } = this.#parts;
+    const { core, nodeId, net, links, clock } = this.#deps;
     const { leader, membership } = core;
     const known = rosterMember(membership.roster, nodeId)?.key ?? net.key;
     if (known === net.key || leader === nodeId || !links.isUp(leader)) return;
@@ -273,17 +273,16 @@ export class Members {
   }
 
   #closeOldLinks(): void {
-    if (this.#closeOldLinksAt === 0 || this.#parts.clock.monotonic() < this.#closeOldLinksAt)
-      return;
+    if (this.#closeOldLinksAt === 0 || this.#deps.clock.monotonic() < this.#closeOldLinksAt) return;
     this.#closeOldLinksAt = 0;
-    const { links, peerCheck } = this.#parts;
+    const { links, peerCheck } = this.#deps;
     links.setMembers(this.#dialTargets);
     links.recheck((member) => peerCheck.isAccepted(member));
   }
 
   /** The nodes to dial: members, those whose removal is not committed, and unlisted ones. */
   #targetsFor(membership: Membership): MemberAddress[] {
-    const { nodeId, known, peerCheck, core } = this.#parts;
+    const { nodeId, known, peerCheck, core } = this.#deps;
     const targets = new Map<string, MemberAddress>();
     for (const member of this.#addressesOf(membership)) targets.set(member.id, member);
     const leaving = core.committedMembership.roster.members;
@@ -305,7 +304,7 @@ export class Members {
 
   #addressesOf(membership: Membership): MemberAddress[] {
     const ids = allMembers(membership);
-    if (ids.length === 0) return [...this.#parts.known];
+    if (ids.length === 0) return [...this.#deps.known];
     return ids.flatMap((id) => this.endpointOf(id) ?? []);
   }
 }

@@ -69,9 +69,9 @@ function planFloor({ voters, learners, roster }: Membership): PlannedChange | nu
 function planIdentity(membership: Membership, facts: MemberLookup): PlannedChange | null {
   const { voters, learners, roster } = membership;
   for (const row of roster.members) {
-    const { seen, reachedAt, standing } = facts(row.id);
+    const { seen, reachedAt, fitness } = facts(row.id);
     // Without a connection the greeting may be older than the roster.
-    if (seen === null || seen.uuid !== row.uuid || !standing.reachable) continue;
+    if (seen === null || seen.uuid !== row.uuid || !fitness.reachable) continue;
     // A link can be older than a key rotation. Restoring its key would lock the member out.
     if (seen.key !== row.key && !seen.trusted && roster.removedKeys.includes(seen.key)) continue;
     const moved = seen.address !== row.address && reachedAt !== row.address;
@@ -92,8 +92,8 @@ function planIdentity(membership: Membership, facts: MemberLookup): PlannedChang
 function planNewDirectory(membership: Membership, facts: MemberLookup): PlannedChange | null {
   const { voters, learners, roster } = membership;
   for (const row of roster.members) {
-    const { seen, standing, tooSmall } = facts(row.id);
-    if (seen === null || !seen.fresh || seen.admitted || standing.reachable || tooSmall) continue;
+    const { seen, fitness, tooSmall } = facts(row.id);
+    if (seen === null || !seen.fresh || seen.admitted || fitness.reachable || tooSmall) continue;
     if (seen.uuid === row.uuid || roster.removed.includes(seen.uuid)) continue;
     const staying = voters.filter((id) => id !== row.id);
     if (!hasQuorum(staying, facts)) continue;
@@ -114,9 +114,9 @@ function planNewDirectory(membership: Membership, facts: MemberLookup): PlannedC
 function planPromotion(membership: Membership, facts: MemberLookup): PlannedChange | null {
   const { voters, learners, roster } = membership;
   const ready = learners.find((id) => {
-    const { standing, caughtUp, tooSmall } = facts(id);
+    const { fitness, caughtUp, tooSmall } = facts(id);
     if (tooSmall) return false;
-    return (rosterMember(roster, id)?.promote ?? false) && standing.acknowledges && caughtUp;
+    return (rosterMember(roster, id)?.promote ?? false) && fitness.acknowledges && caughtUp;
   });
   if (ready === undefined) return null;
   return {
@@ -152,6 +152,6 @@ function commonLevel(members: readonly RosterMember[], facts: MemberLookup): num
 
 /** Whether a majority of these voters acknowledges entries. */
 function hasQuorum(voters: readonly string[], facts: MemberLookup): boolean {
-  const working = voters.filter((id) => facts(id).standing.acknowledges).length;
+  const working = voters.filter((id) => facts(id).fitness.acknowledges).length;
   return voters.length > 0 && working >= majority(voters.length);
 }

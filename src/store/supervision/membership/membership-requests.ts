@@ -1,7 +1,7 @@
 // Plans the membership changes that an operator requests, or explains a refusal. A change is
 // refused if the live voters would not form a quorum afterwards.
 
-import { CONDITION, conditionNames, standingOf } from '../../../base/protocol/conditions.js';
+import { CONDITION, conditionNames, fitnessOf } from '../../../base/protocol/conditions.js';
 import { REPLY_PHRASES } from '../../../base/protocol/error-replies.js';
 import { FIELD_LENGTH_MAX } from '../../peer/handshake.js';
 import { allMembers } from '../../raft/membership.js';
@@ -157,10 +157,10 @@ export function planPromote(membership: Membership, facts: MemberLookup, id: str
     if (row.promote) return `${id} is a voter already`;
     return { ...same(membership, withRole(row, 'voter')), what: 'Voter will not be demoted' };
   }
-  const { standing, caughtUp, tooSmall } = facts(id);
+  const { fitness, caughtUp, tooSmall } = facts(id);
   if (tooSmall) return tooSmall;
-  if (!standing.reachable) return `${id} cannot be reached at ${row.address}: bring it back first`;
-  if (!caughtUp || !standing.acknowledges) {
+  if (!fitness.reachable) return `${id} cannot be reached at ${row.address}: bring it back first`;
+  if (!caughtUp || !fitness.acknowledges) {
     if (row.promote) return `${id} is not caught up; it becomes a voter by itself when it is`;
     return {
       ...same(membership, withRole(row, 'voter')),
@@ -277,9 +277,7 @@ export function planReplace(
   const next = voters.map((voter) => (voter === old ? id : voter));
   // The new node has no data yet: the others must be a majority without it.
   const withoutNew: MemberLookup = (member) =>
-    member === id
-      ? { ...facts(member), standing: standingOf(CONDITION.unreachable) }
-      : facts(member);
+    member === id ? { ...facts(member), fitness: fitnessOf(CONDITION.unreachable) } : facts(member);
   const lost = validateVoters(membership, next, withoutNew, `with ${id}, still empty, for ${old}`);
   if (lost !== null) return `${lost}. Or add ${id} first, and remove ${old} when it is a voter`;
   return {
@@ -302,16 +300,16 @@ function validateVoters(
     return `${last} is the last voter: add another first, or delete the cluster with RAFT.RESET on that node`;
   }
   // A shard that already depends on weak voters, such as full ones, must be able to replace them.
-  const dependable = membership.voters.filter((id) => facts(id).standing.dependable);
+  const dependable = membership.voters.filter((id) => facts(id).fitness.dependable);
   const required =
     dependable.length >= majority(membership.voters.length) ? 'dependable' : 'acknowledges';
-  const unfit = next.filter((id) => !facts(id).standing[required]);
+  const unfit = next.filter((id) => !facts(id).fitness[required]);
   const needed = majority(next.length);
   if (next.length - unfit.length >= needed) return null;
-  const away = unfit.filter((id) => !facts(id).standing.reachable);
+  const away = unfit.filter((id) => !facts(id).fitness.reachable);
   const reasons = unfit
     .filter((id) => !away.includes(id))
-    .map((id) => `${id} is degraded (${conditionNames(facts(id).standing.conditions).join(', ')})`);
+    .map((id) => `${id} is degraded (${conditionNames(facts(id).fitness.conditions).join(', ')})`);
   if (away.length > 0) reasons.push(`${away.join(', ')} cannot be reached`);
   return (
     `${how} the voters would be ${next.join(', ')}, of which ${needed} are needed, and ` +

@@ -4,12 +4,12 @@
 import type { AdminOutcome } from '../../peer/admin-codec.js';
 import { allMembers } from '../../raft/membership.js';
 import { rosterMember } from '../../raft/roster.js';
-import type { GroupContext } from '../../replica/group-context.js';
+import type { SupervisionContext } from '../context.js';
 import type { Fence } from './fence.js';
 import { done, refused } from './leader-requests.js';
 import type { Members } from './members.js';
 
-export interface OwnOperationsParts extends GroupContext {
+export interface NodeOperationsDeps extends SupervisionContext {
   readonly members: Members;
   readonly fence: Fence;
   /** This node deletes its data and starts again. */
@@ -21,12 +21,12 @@ export interface OwnOperationsParts extends GroupContext {
 /** Delays the reset so that the reply to RAFT.RESET is sent first. */
 const RESET_DELAY_MS = 50;
 
-export class OwnOperations {
-  readonly #parts: OwnOperationsParts;
+export class NodeOperations {
+  readonly #deps: NodeOperationsDeps;
   #isRotating = false;
 
-  constructor(parts: OwnOperationsParts) {
-    this.#parts = parts;
+  constructor(deps: NodeOperationsDeps) {
+    this.#deps = deps;
   }
 
   /** Returns null if `word` is not a local operation. */
@@ -37,7 +37,7 @@ export class OwnOperations {
   }
 
   async #reset(id: string): Promise<AdminOutcome> {
-    const { nodeId, clock, logger, reset } = this.#parts;
+    const { nodeId, clock, logger, reset } = this.#deps;
     if (id !== nodeId)
       return refused(`this node is ${nodeId}: connect to the node that you want to reset`);
     const others = this.#otherMembers();
@@ -55,7 +55,7 @@ export class OwnOperations {
   }
 
   async #unfence(id: string): Promise<AdminOutcome> {
-    const { nodeId, fence } = this.#parts;
+    const { nodeId, fence } = this.#deps;
     if (id !== nodeId)
       return refused(`this node is ${nodeId}: connect to the node that you want to unfence`);
     if (!fence.isUp) return refused(`${nodeId} is not fenced`);
@@ -76,7 +76,7 @@ export class OwnOperations {
   }
 
   async #rotateKey(id: string): Promise<AdminOutcome> {
-    const { nodeId, net, core, replaceKey } = this.#parts;
+    const { nodeId, net, core, replaceKey } = this.#deps;
     if (id !== nodeId)
       return refused(`this node is ${nodeId}: connect to the node that needs a new key`);
     if (replaceKey === null) {
@@ -99,7 +99,7 @@ export class OwnOperations {
 
   /** The other members according to the local log, including uncommitted changes. */
   #otherMembers(): string[] {
-    const { core, members, nodeId } = this.#parts;
+    const { core, members, nodeId } = this.#deps;
     const { membership } = core;
     const isIn = core.admission === 'admitted' || rosterMember(membership.roster, nodeId) !== null;
     if (!isIn || members.removed) return [];

@@ -25,7 +25,7 @@ export interface LastGreeting extends AuthenticatedPeer {
   readonly at: number;
 }
 
-export interface PeerCheckParts {
+export interface PeerCheckDeps {
   readonly nodeId: string;
   /** The latest membership, even if uncommitted. */
   readonly membership: () => Membership;
@@ -46,7 +46,7 @@ export class PeerCheck {
   storedRoster: Roster = NO_ROSTER;
   /** Until there is a roster, only these keys and trusted peers may connect. Null allows all. */
   invitedBy: readonly string[] | null = null;
-  readonly #parts: PeerCheckParts;
+  readonly #deps: PeerCheckDeps;
   readonly #greetings = new Map<string, LastGreeting>();
   /** The latest refusal received from each member that this node dials. */
   readonly refusals = new Map<string, string>();
@@ -62,13 +62,13 @@ export class PeerCheck {
   /** Incremented whenever a peer reports a new address. */
   changes = 0;
 
-  constructor(parts: PeerCheckParts) {
-    this.#parts = parts;
+  constructor(deps: PeerCheckDeps) {
+    this.#deps = deps;
   }
 
   /** True once this node knows its cluster, if only from an uncommitted roster. */
   get hasCluster(): boolean {
-    return this.clusterId !== '' || this.#rosterOrStored(this.#parts.membership()).clusterId !== '';
+    return this.clusterId !== '' || this.#rosterOrStored(this.#deps.membership()).clusterId !== '';
   }
 
   lastGreeting(id: string): LastGreeting | null {
@@ -85,17 +85,17 @@ export class PeerCheck {
 
   /** The vouchers that prove this key to a member that does not know it yet. */
   vouchersFor(key: string): readonly Voucher[] {
-    return vouchersFor(this.#rosterOrStored(this.#parts.membership()), key);
+    return vouchersFor(this.#rosterOrStored(this.#deps.membership()), key);
   }
 
   checkHello(hello: Hello): HandshakeRefusal | null {
-    const { nodeId } = this.#parts;
+    const { nodeId } = this.#deps;
     if (hello.to !== nodeId) return refusalOf(`this node is ${nodeId}, not ${hello.to}`);
     if (hello.nodeId === nodeId) return refusalOf(`this node is ${nodeId} itself`);
     const refusal = this.check(hello);
     const isStranger = refusal?.cause === 'stranger' && refusal.code === 'again';
     // The node cannot be added without the cluster secret or a trusted certificate.
-    if (isStranger && this.#parts.requiresCredentials() && !hello.trusted) {
+    if (isStranger && this.#deps.requiresCredentials() && !hello.trusted) {
       return { ...untrusted(hello, nodeId), cause: 'stranger' };
     }
     return refusal;
@@ -106,11 +106,11 @@ export class PeerCheck {
     const byRoster = this.#refusalFor(member);
     if (this.#isFullMember(member, byRoster)) {
       // This comes first, because the rosters of two timelines each list the other's as removed.
-      const byTimeline = this.#parts.timelines.meet(member);
+      const byTimeline = this.#deps.timelines.meet(member);
       if (byTimeline !== null && byTimeline.code !== 'again') return byTimeline;
     }
     const refusal =
-      this.#withLevelRefusal(member, byRoster) ?? this.#parts.timelines.compare(member);
+      this.#withLevelRefusal(member, byRoster) ?? this.#deps.timelines.compare(member);
     // Do not record a handshake from an unauthenticated peer or a removed data directory.
     if (refusal?.cause === 'key' || refusal?.code === 'removed') return refusal;
     const { nodeId: id, raftAddress: address, standing, level } = member;
@@ -119,12 +119,12 @@ export class PeerCheck {
     if (rosterMember(this.storedRoster, id) !== null)
       this.respAddresses.set(id, member.respAddress);
     if (member.trusted) this.unlistedWithData.delete(id);
-    if (allMembers(this.#parts.membership()).includes(id)) {
+    if (allMembers(this.#deps.membership()).includes(id)) {
       this.#greetings.set(id, {
         ...member,
         offeredLevel: offeredLevel(level, member),
         declared: declaredPlacement(member),
-        at: this.#parts.now(),
+        at: this.#deps.now(),
       });
     } else if (refusal === null) {
       // Evict the oldest peer: a clusterless node accepts anyone, and the leader may connect last.
@@ -141,7 +141,7 @@ export class PeerCheck {
   ): HandshakeRefusal | null {
     const awaitsLeader = byRoster?.code === 'again' && byRoster.cause === 'identity';
     if (byRoster !== null && !awaitsLeader) return byRoster;
-    return levelRefusal(member, this.#rosterOrStored(this.#parts.membership()).level) ?? byRoster;
+    return levelRefusal(member, this.#rosterOrStored(this.#deps.membership()).level) ?? byRoster;
   }
 
   /** Whether an existing link would still be accepted. Its key was right when it was opened. */
@@ -155,19 +155,19 @@ export class PeerCheck {
    * ignores their responses anyway.
    */
   isKnown({ nodeId, uuid }: AuthenticatedPeer): boolean {
-    const row = rosterMember(this.#parts.membership().roster, nodeId);
+    const row = rosterMember(this.#deps.membership().roster, nodeId);
     return row === null || row.uuid === uuid;
   }
 
   /** Whether the roster has this key for this id. */
   hasKey(id: string, key: string): boolean {
-    return rosterMember(this.#rosterOrStored(this.#parts.membership()), id)?.key === key;
+    return rosterMember(this.#rosterOrStored(this.#deps.membership()), id)?.key === key;
   }
 
   #refusalFor(member: AuthenticatedPeer): HandshakeRefusal | null {
     const { nodeId: id, uuid } = member;
-    const roster = this.#rosterOrStored(this.#parts.membership());
-    const committed = this.#rosterOrStored(this.#parts.committed());
+    const roster = this.#rosterOrStored(this.#deps.membership());
+    const committed = this.#rosterOrStored(this.#deps.committed());
     if (roster.clusterId === '' && !this.#isInvited(member)) return uninvitedRefusal(id);
     if (committed.removed.includes(uuid)) return removed(id);
     const row = rosterMember(roster, id);
@@ -190,8 +190,8 @@ export class PeerCheck {
   /** True if the peer is an authenticated, admitted member of this cluster, on any timeline. */
   #isFullMember(member: AuthenticatedPeer, byRoster: HandshakeRefusal | null): boolean {
     if (byRoster === null) return member.standing === 'admitted';
-    const row = rosterMember(this.#rosterOrStored(this.#parts.membership()), member.nodeId);
-    return this.#isFellowMember(member, row, this.#rosterOrStored(this.#parts.committed()));
+    const row = rosterMember(this.#rosterOrStored(this.#deps.membership()), member.nodeId);
+    return this.#isFellowMember(member, row, this.#rosterOrStored(this.#deps.committed()));
   }
 
   #isInvited({ key, trusted }: AuthenticatedPeer): boolean {
@@ -219,18 +219,18 @@ export class PeerCheck {
         'identity',
       );
     }
-    if (own === '' && this.#parts.requiresCredentials() && !member.trusted)
-      return untrusted(member, this.#parts.nodeId);
+    if (own === '' && this.#deps.requiresCredentials() && !member.trusted)
+      return untrusted(member, this.#deps.nodeId);
     // This node has no cluster yet, and the peer's cluster lists it as a member. Accept the peer
     // even if it is missing from the configured peer list.
     if (own === '' && member.clusterId !== '' && member.standing === 'admitted') return null;
-    const members = allMembers(this.#parts.membership());
+    const members = allMembers(this.#deps.membership());
     // A node that waits to be added to a cluster knows no members.
     if (members.length === 0 || members.includes(id)) return null;
     const at = member.raftAddress;
     const what =
       own === ''
-        ? `is not among the peers of ${this.#parts.nodeId}: ${id}:${at} is missing in the list ` +
+        ? `is not among the peers of ${this.#deps.nodeId}: ${id}:${at} is missing in the list ` +
           '(raft-peers, HELIOS_RAFT_PEERS). If the others are a cluster already, add it'
         : 'is not a member of this cluster. To add it';
     return refusalOf(`${id} ${what}: helios-cli addpeer ${id} ${at}`, 'again');
@@ -241,10 +241,10 @@ export class PeerCheck {
     if (clusterId === '' || standing !== 'admitted') return false;
     // A joining node that has seen no commit yet knows its cluster only from the start of its log.
     const isJoining = this.clusterId === '';
-    const roster = isJoining ? this.#parts.membership().roster : committed;
+    const roster = isJoining ? this.#deps.membership().roster : committed;
     if (clusterId !== (isJoining ? roster.clusterId : this.clusterId)) return false;
     if (trusted) return true;
-    if (isJoining && this.#parts.requiresCredentials()) return false;
+    if (isJoining && this.#deps.requiresCredentials()) return false;
     return (row !== null && this.#holdsMemberKey(member, row)) || isVouchedFor(member, roster);
   }
 
@@ -254,7 +254,7 @@ export class PeerCheck {
    */
   #holdsMemberKey({ key, uuid, vouchedBy }: AuthenticatedPeer, row: RosterMember): boolean {
     if (row.key !== '') return row.key === key || row.key === vouchedBy[0];
-    return row.uuid !== '' && row.uuid === uuid && !this.#parts.requiresCredentials();
+    return row.uuid !== '' && row.uuid === uuid && !this.#deps.requiresCredentials();
   }
 
   #rosterOrStored({ roster }: Membership): Roster {

@@ -6,7 +6,7 @@ import type { LogFields } from '../../../observe/logger.js';
 import type { MemberProfile } from '../../peer/handshake.js';
 import { priorityOf, wantedRole, zoneOf } from '../../raft/placement.js';
 import { rosterMember } from '../../raft/roster.js';
-import type { GroupContext } from '../../replica/group-context.js';
+import type { SupervisionContext } from '../context.js';
 import type { GroupHealth } from '../health/group-health.js';
 import { type DeclaredPlacement, declaredPlacement } from './declared-placement.js';
 
@@ -17,33 +17,33 @@ export const PLACEMENT_REQUEST = 'place';
 const HEALTH_REPORT_INTERVAL_MS = 250;
 const ROSTER_CHECK_INTERVAL_MS = 500;
 
-export interface OwnPlacementParts extends GroupContext {
+export interface PlacementReporterDeps extends SupervisionContext {
   readonly profile: MemberProfile;
   readonly health: GroupHealth;
   readonly askLeader: (words: readonly string[]) => Promise<unknown>;
   readonly notify: (to: string, words: readonly string[]) => void;
 }
 
-export class OwnPlacement {
-  readonly #parts: OwnPlacementParts;
+export class PlacementReporter {
+  readonly #deps: PlacementReporterDeps;
   readonly #loggedWarnings = new Set<string>();
   #wasHealthy = false;
   #nextReportAt = 0;
   #nextRosterCheckAt = 0;
   #isRequestPending = false;
 
-  constructor(parts: OwnPlacementParts) {
-    this.#parts = parts;
+  constructor(deps: PlacementReporterDeps) {
+    this.#deps = deps;
   }
 
   poll(): void {
-    const { core, clock, nodeId, profile } = this.#parts;
+    const { core, clock, nodeId, profile } = this.#deps;
     const { roster } = core.membership;
     if (core.leader === '' || rosterMember(roster, nodeId) === null) return;
     const now = clock.monotonic();
     this.#reportHealth(now);
     // A node that is catching up has an outdated roster.
-    if (now < this.#nextRosterCheckAt || !this.#parts.health.standingOf(nodeId).inSync) return;
+    if (now < this.#nextRosterCheckAt || !this.#deps.health.fitnessOf(nodeId).inSync) return;
     this.#nextRosterCheckAt = now + ROSTER_CHECK_INTERVAL_MS;
     const declared = declaredPlacement(profile);
     if (!core.isAlone) this.#warnIfIgnored(declared);
@@ -51,13 +51,13 @@ export class OwnPlacement {
   }
 
   #reportHealth(now: number): void {
-    const { core, nodeId, links, health, notify } = this.#parts;
+    const { core, nodeId, links, health, notify } = this.#deps;
     const { roster, voters } = core.membership;
     const isCandidate = voters.includes(nodeId)
       ? priorityOf(roster, nodeId) > priorityOf(roster, core.leader)
       : rosterMember(roster, nodeId)?.spare;
     if (!isCandidate || !links.isUp(core.leader)) return;
-    const { dependable, inSync } = health.standingOf(nodeId);
+    const { dependable, inSync } = health.fitnessOf(nodeId);
     const isFit = inSync && (voters.includes(nodeId) ? health.mayTakeLeadership : dependable);
     const isHealthy = isFit && health.isQuorum(health.votersWithout(0));
     if (isHealthy === this.#wasHealthy && now < this.#nextReportAt) return;
@@ -67,7 +67,7 @@ export class OwnPlacement {
   }
 
   async #requestPlacement({ zone, priority }: DeclaredPlacement): Promise<void> {
-    const { core, nodeId, askLeader } = this.#parts;
+    const { core, nodeId, askLeader } = this.#deps;
     const { roster } = core.membership;
     const isRecorded = zoneOf(roster, nodeId) === zone && priorityOf(roster, nodeId) === priority;
     if (isRecorded || this.#isRequestPending) return;
@@ -77,7 +77,7 @@ export class OwnPlacement {
   }
 
   #warnIfIgnored({ isReplica, replication }: DeclaredPlacement): void {
-    const { core, nodeId } = this.#parts;
+    const { core, nodeId } = this.#deps;
     const { roster } = core.membership;
     const role = wantedRole(rosterMember(roster, nodeId)!);
     if (isReplica && role !== 'replica') {
@@ -97,6 +97,6 @@ export class OwnPlacement {
   #warnOnce(message: string, fields: LogFields): void {
     if (this.#loggedWarnings.has(message)) return;
     this.#loggedWarnings.add(message);
-    this.#parts.logger.warn(message, fields);
+    this.#deps.logger.warn(message, fields);
   }
 }

@@ -9,9 +9,8 @@ import { waitUntil } from '../../platform/wait-until.js';
 import { allMembers } from '../../raft/membership.js';
 import { uuidOf } from '../../raft/roster.js';
 import { ancestorsAfter, type Timeline } from '../../raft/timeline.js';
-import type { Capacities } from '../../replica/capacity.js';
-import type { ClusterTime } from '../../replica/cluster-time.js';
-import type { GroupContext } from '../../replica/group-context.js';
+import type { SupervisionContext } from '../context.js';
+import type { Capacities } from './capacities.js';
 import type { Fence } from './fence.js';
 import { done, refused, unknown } from './leader-requests.js';
 import type { MemberReports } from './member-reports.js';
@@ -24,12 +23,11 @@ import {
 } from './recovery-plan.js';
 import type { TimelineGuard } from './timeline-guard.js';
 
-export interface RecoveryParts extends GroupContext {
+export interface RecoveryDeps extends SupervisionContext {
   readonly members: Members;
   readonly capacities: Capacities;
   readonly timelines: TimelineGuard;
   readonly fence: Fence;
-  readonly time: ClusterTime;
   readonly newUuid: () => string;
 }
 
@@ -45,25 +43,25 @@ const DISCONNECT_WAIT_MS = 5000;
 const COMMIT_WAIT_MS = 15_000;
 
 export class Recovery {
-  readonly #parts: RecoveryParts;
+  readonly #deps: RecoveryDeps;
   readonly #reports: Pick<MemberReports, 'askMember'>;
   #isRunning = false;
 
-  constructor(parts: RecoveryParts, reports: Pick<MemberReports, 'askMember'>) {
-    this.#parts = parts;
+  constructor(deps: RecoveryDeps, reports: Pick<MemberReports, 'askMember'>) {
+    this.#deps = deps;
     this.#reports = reports;
   }
 
   /** This node's SurvivorReport, as JSON. */
   report(): string {
-    const { leader, lastIndex, lastTerm } = this.#parts.core;
+    const { leader, lastIndex, lastTerm } = this.#deps.core;
     const report: SurvivorReport = { leader, lastIndex, lastTerm, isRecovering: this.#isRunning };
     return JSON.stringify(report);
   }
 
   /** Takes the arguments `ID [FORCE]`. The id guards against recovering the wrong node. */
   async run([id, ...options]: readonly string[]): Promise<AdminOutcome> {
-    const { nodeId } = this.#parts;
+    const { nodeId } = this.#deps;
     if (id !== nodeId)
       return refused(`this node is ${nodeId}: connect to the node that you want to recover`);
     const force = options.join(' ').toLowerCase() === 'force';
@@ -78,7 +76,7 @@ export class Recovery {
   }
 
   async #recover(force: boolean): Promise<AdminOutcome> {
-    const { nodeId, core, clock, members, timelines } = this.#parts;
+    const { nodeId, core, clock, members, timelines } = this.#deps;
     const before = timelines.current?.id;
     // The operator may have stopped the other members only a moment ago.
     await this.#awaitDisconnect((id) => members.stopping.has(id));
@@ -100,7 +98,7 @@ export class Recovery {
   }
 
   #ownRefusal(): string | null {
-    const { nodeId, core, capacities, fence } = this.#parts;
+    const { nodeId, core, capacities, fence } = this.#deps;
     if (fence.cause === 'recovery') return `the cluster was already recovered without ${nodeId}`;
     if (fence.cause === 'diverged') return `${nodeId} is fenced: see helios-cli doctor`;
     if (core.leader !== '') return `the leader ${core.leader} answers, so the quorum is not lost`;
@@ -110,7 +108,7 @@ export class Recovery {
   }
 
   #emptyLogRefusal(): string {
-    const { nodeId, members } = this.#parts;
+    const { nodeId, members } = this.#deps;
     const log = members.setAsideLog;
     const refusal = `${nodeId} cannot be promoted`;
     if (log === undefined)
@@ -123,17 +121,17 @@ export class Recovery {
   }
 
   #otherMembers(): string[] {
-    const { core, nodeId } = this.#parts;
+    const { core, nodeId } = this.#deps;
     return allMembers(core.membership).filter((id) => id !== nodeId);
   }
 
   #connectedIds(): string[] {
-    return this.#otherMembers().filter((id) => this.#parts.links.isUp(id));
+    return this.#otherMembers().filter((id) => this.#deps.links.isUp(id));
   }
 
   async #awaitDisconnect(isLeaving: (id: string) => boolean): Promise<void> {
     await waitUntil(
-      this.#parts.clock,
+      this.#deps.clock,
       DISCONNECT_WAIT_MS,
       () => !this.#connectedIds().some(isLeaving),
     );
@@ -153,7 +151,7 @@ export class Recovery {
   }
 
   async #promote(running: readonly string[]): Promise<AdminOutcome> {
-    const { nodeId, core, machine, links, logger, schedule, clock } = this.#parts;
+    const { nodeId, core, replica, links, logger, schedule, clock } = this.#deps;
     const { membership, lastIndex } = core;
     const others = this.#otherMembers();
     const survivors = survivorsOf(membership, running);
@@ -171,7 +169,7 @@ export class Recovery {
     const lost = others.filter((id) => !survivors.includes(id));
     logger.warn('Recovering without the other voters', { lost: lost.join(','), lastEntry });
     schedule();
-    const isApplied = (): boolean => machine.appliedIndex > lastIndex;
+    const isApplied = (): boolean => replica.appliedIndex > lastIndex;
     if (!(await waitUntil(clock, COMMIT_WAIT_MS, isApplied))) {
       return unknown('the recovery was not finished in time');
     }
@@ -184,7 +182,7 @@ export class Recovery {
   }
 
   #newTimeline(survivors: readonly string[]): Timeline {
-    const { nodeId, core, timelines, newUuid } = this.#parts;
+    const { nodeId, core, timelines, newUuid } = this.#deps;
     const { lastIndex, lastTerm, commitIndex } = core;
     const { roster } = core.membership;
     return {
@@ -200,12 +198,11 @@ export class Recovery {
 
   /** Every write that was acknowledged before the time of this entry survives. */
   #describeLastEntry(): string {
-    const { core, machine, time } = this.#parts;
-    const [last] = core.tailFrom(core.lastIndex);
-    const at = last?.body.record.time ?? machine.time;
-    if (at === 0) return `${core.lastIndex}, from before the first write`;
-    const seconds = Math.ceil(Math.max(0, time.now() - at) / 100) / 10;
-    return `${core.lastIndex} of ${isoTime(at)}, ${seconds.toFixed(1)} s old`;
+    const { core, replica } = this.#deps;
+    const { time, ageMs } = replica.lastEntry;
+    if (time === 0) return `${core.lastIndex}, from before the first write`;
+    const seconds = Math.ceil(ageMs / 100) / 10;
+    return `${core.lastIndex} of ${isoTime(time)}, ${seconds.toFixed(1)} s old`;
   }
 }
 

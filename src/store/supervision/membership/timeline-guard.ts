@@ -15,7 +15,7 @@ export interface GuardedLog extends LogEnd {
   readonly leads: boolean;
 }
 
-export interface TimelineGuardParts {
+export interface TimelineGuardDeps {
   readonly nodeId: string;
   /** The UUID of this node's data directory. */
   readonly uuid: () => string;
@@ -36,7 +36,7 @@ type Peer = Pick<AuthenticatedPeer, 'nodeId' | 'clusterId' | 'timeline'>;
 const RIVAL_TTL_MS = 5000;
 
 export class TimelineGuard {
-  readonly #parts: TimelineGuardParts;
+  readonly #deps: TimelineGuardDeps;
   /**
    * The peer whose timeline this node has adopted. Adoption need not be durable: after a restart,
    * the log either has the timeline or is compared with the fork again.
@@ -45,22 +45,22 @@ export class TimelineGuard {
   /** When each member of a rival timeline last made contact. */
   readonly #rivalsSeenAt = new Map<string, number>();
 
-  constructor(parts: TimelineGuardParts) {
-    this.#parts = parts;
+  constructor(deps: TimelineGuardDeps) {
+    this.#deps = deps;
   }
 
   get current(): Timeline | undefined {
-    return this.isPending ? this.#adoptedFrom!.timeline : this.#parts.log().roster.timeline;
+    return this.isPending ? this.#adoptedFrom!.timeline : this.#deps.log().roster.timeline;
   }
 
   /** True from adopting a timeline until its first entry is in the log. */
   get isPending(): boolean {
     if (this.#adoptedFrom === null) return false;
-    return supersedes(this.#adoptedFrom.timeline, this.#parts.log().roster.timeline);
+    return supersedes(this.#adoptedFrom.timeline, this.#deps.log().roster.timeline);
   }
 
   get rivals(): string[] {
-    const since = this.#parts.now() - RIVAL_TTL_MS;
+    const since = this.#deps.now() - RIVAL_TTL_MS;
     return [...this.#rivalsSeenAt].filter(([, at]) => at > since).map(([id]) => id);
   }
 
@@ -71,7 +71,7 @@ export class TimelineGuard {
 
   /** Checks an authenticated full member, and acts on its timeline. Null accepts the link. */
   meet(peer: Peer): HandshakeRefusal | null {
-    const log = this.#parts.log();
+    const log = this.#deps.log();
     // An empty node may still be taken into another cluster.
     if (log.lastIndex === 0 && peer.clusterId !== this.#adoptedFrom?.clusterId) this.#adopt(null);
     const own = this.current;
@@ -88,14 +88,14 @@ export class TimelineGuard {
   }
 
   #yieldToTimeline(peer: Peer, timeline: Timeline, log: GuardedLog): HandshakeRefusal | null {
-    const { nodeId, uuid, logger, resync } = this.#parts;
+    const { nodeId, uuid, logger, resync } = this.#deps;
     // The promoted node may not know the newest members, and an emptied node may rejoin.
     const isLost = log.isAdmitted
       ? !timeline.survivors.includes(nodeId)
       : timeline.lost.includes(uuid());
     if (isLost) {
       const { reason } = superseded(nodeId, timeline);
-      this.#parts.fence(reason);
+      this.#deps.fence(reason);
       return refusalOf(reason, '', 'cluster');
     }
     if (log.leads || !precedesFork(log, log.roster.timeline?.id ?? '', timeline.fork)) {
@@ -110,11 +110,11 @@ export class TimelineGuard {
   #adopt(peer: Peer | null): void {
     if (peer === this.#adoptedFrom) return;
     this.#adoptedFrom = peer;
-    this.#parts.closeLinks();
+    this.#deps.closeLinks();
   }
 
   #refuseRival(id: string): HandshakeRefusal {
-    const { nodeId, logger, now } = this.#parts;
+    const { nodeId, logger, now } = this.#deps;
     const next = 'stop one side, and restart its members with empty data directories';
     if (!this.rivals.includes(id)) {
       logger.error('Split brain: a member was recovered separately', { member: id, next });
@@ -124,7 +124,7 @@ export class TimelineGuard {
   }
 
   #retryLater(id: string): HandshakeRefusal {
-    const reason = `${id} and ${this.#parts.nodeId} are not yet on the same timeline after a recovery`;
+    const reason = `${id} and ${this.#deps.nodeId} are not yet on the same timeline after a recovery`;
     return refusalOf(reason, 'again', 'cluster');
   }
 }

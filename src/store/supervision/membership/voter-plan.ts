@@ -131,6 +131,6 @@ function countInZoneOf(roster: Roster, voters: readonly string[], member: string
 function canCommit(voters: readonly string[], facts: MemberLookup): boolean {
   const ready = voters
     .map(facts)
-    .filter(({ standing, caughtUp }) => standing.acknowledges && caughtUp);
+    .filter(({ fitness, caughtUp }) => fitness.acknowledges && caughtUp);
   return ready.length >= majority(voters.length);
 }

@@ -46,7 +46,7 @@ let beforeFlush: RestorePoint;
 const targets = new Map<string, BackupTarget>();
 
 async function backUp(target: BackupTarget) {
-  const copy = await group.nodes[0]!.parts.copies.begin();
+  const copy = await group.nodes[0]!.components.copies.begin();
   try {
     return await writeBackup(target, copy, { now: Date.now, random: randomBytes });
   } finally {
@@ -73,7 +73,7 @@ beforeAll(async () => {
   directory = temporaryDirectory();
   store = await ObjectStore.start();
   group = await NodeGroup.start(1);
-  const { client, parts } = group.nodes[0]!;
+  const { client, components } = group.nodes[0]!;
   const env: Variables = (name) => store.env[name];
   targets.set('a directory', await openTarget(join(directory, 'place/'), disk, env));
   targets.set('a bucket', await openTarget('s3://bucket/of & me/', disk, env));
@@ -82,11 +82,11 @@ beforeAll(async () => {
   const firstBackups = new Map<BackupTarget, Awaited<ReturnType<typeof backUp>>>();
   for (const target of targets.values()) firstBackups.set(target, await backUp(target));
   await client.set('b', '2');
-  beforeFlush = { index: parts.machine.appliedIndex };
+  beforeFlush = { index: components.machine.appliedIndex };
   await client.flushall();
   await client.set('a', 'new');
   // The log continues from the first backup to the second.
-  const log = parts.copies.follow(
+  const log = components.copies.follow(
     Math.min(...[...firstBackups.values()].map(({ last }) => last.index)),
   );
   for (const backup of firstBackups.values()) await archiveLog(backup, log);

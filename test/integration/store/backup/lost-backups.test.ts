@@ -52,7 +52,7 @@ afterEach(() => group.stop());
 /** Writes a key, and waits until it is archived. */
 async function archive(key: string): Promise<StoredBackup> {
   await node.client.set(key, '1');
-  const { appliedIndex } = node.parts.machine;
+  const { appliedIndex } = node.components.machine;
   return eventually(`${key} is archived`, async () => {
     const { backups } = await listBackups(target);
     return backups.find(({ last }) => last.index >= appliedIndex) ?? null;

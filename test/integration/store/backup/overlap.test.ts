@@ -80,13 +80,13 @@ beforeAll(async () => {
   const group = await NodeGroup.start(1);
   const [node] = group.nodes;
   const backUp = async () => {
-    const copy = await node!.parts.copies.begin();
+    const copy = await node!.components.copies.begin();
     return writeBackup(place, copy, { now: Date.now, random: randomBytes }).finally(() =>
       copy.close(),
     );
   };
   let backup = await backUp();
-  const log = node!.parts.copies.follow(backup.last.index);
+  const log = node!.components.copies.follow(backup.last.index);
   for (let i = 0; i < WRITES; i++) {
     await node!.client.call('APPEND', 'a', String(i));
     backup = await archiveLog(backup, log);

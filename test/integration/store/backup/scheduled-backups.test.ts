@@ -67,7 +67,7 @@ function diskOf(id: string): Disk {
 
 /** Waits until the newest backup covers all applied entries and its node satisfies `by`. */
 function waitForBackup(by: (node: string) => boolean): Promise<StoredBackup> {
-  const { appliedIndex } = group.nodes[0]!.parts.machine;
+  const { appliedIndex } = group.nodes[0]!.components.machine;
   return eventually('a backup with all entries', async () => {
     const { backups } = await listBackups(target).catch(() => ({ backups: [] }));
     const last = backups.at(-1);
@@ -108,10 +108,10 @@ it('members without backup_to do not keep the others from taking backups', async
 });
 
 it('another member takes over while one cannot reach the backup target', async () => {
-  const [{ client, parts }] = group.nodes as [TestNode];
+  const [{ client, components }] = group.nodes as [TestNode];
   await client.set('a', '0');
   // The newest backup may still be one that another member made while the cluster formed.
-  const node = group.nodes.find(({ id }) => id !== parts.core.leader)!.id;
+  const node = group.nodes.find(({ id }) => id !== components.core.leader)!.id;
   await waitForBackup((id) => id === node);
   failingMembers.add(node);
   await client.set('a', '1');
@@ -132,7 +132,7 @@ it('another member takes over when the member running backups stops', async () =
   await client.set('a', '1');
   const first = await waitForBackup(() => true);
   const { node } = first.about;
-  expect(group.nodes[0]!.parts.core.leader).not.toBe(node);
+  expect(group.nodes[0]!.components.core.leader).not.toBe(node);
   await group.end(node);
   await group.nodes[0]!.client.set('b', '2');
   const second = await waitForBackup((id) => id !== node);
@@ -157,7 +157,7 @@ it('two concurrent schedules produce valid backups', async () => {
 it('a clock that has jumped back does not end the schedule', async () => {
   const to = new Directory(disk, join(directory, 'future'));
   const [node] = group.nodes as [TestNode];
-  const copy = await node.parts.copies.begin();
+  const copy = await node.components.copies.begin();
   const now = (): number => Date.now() + 3_600_000;
   await writeBackup(to, copy, { now, random: (length) => entropy.bytes(length) });
   copy.close();
@@ -196,7 +196,7 @@ it('archives the log during an upload, and keeps it when the old backup is remov
   };
   await until(() => upload === 'held');
   await node.client.set('during', 'upload');
-  const { appliedIndex } = node.parts.machine;
+  const { appliedIndex } = node.components.machine;
   const restorableIndex = async () => (await findBackupCovering(to, null)).last.index;
   await eventually('the write is archived', async () => (await restorableIndex()) >= appliedIndex);
   const afterRemoval = new Promise<number>((resolve) => {
@@ -239,14 +239,14 @@ it('claims no idle time that a quorum has not confirmed', async () => {
 
 /** Simulates a member that believes it is the only one. */
 function scheduleOf(
-  { id, parts }: TestNode,
+  { id, components }: TestNode,
   to: Directory,
   intervalMs = 100,
   keep = 3,
 ): ScheduledBackups {
   const members = { list: async () => [member(id, { leader: true })] };
   return new ScheduledBackups({
-    server: { clock, group: new ServerPort(parts), members } as never,
+    server: { clock, group: new ServerPort(components), members } as never,
     openTarget: async () => to,
     entropy,
     logger: silentLogger,

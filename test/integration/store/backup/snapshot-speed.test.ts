@@ -14,10 +14,10 @@ it.each([
     rest.mockRestore();
     await group.stop();
   });
-  const { client, parts } = group.nodes[0]!;
+  const { client, components } = group.nodes[0]!;
   await client.set('a', '1');
-  const background = isRunning ? parts.own.take(false) : null;
-  (await parts.copies.begin()).close();
+  const background = isRunning ? components.snapshotter.take(false) : null;
+  (await components.copies.begin()).close();
   await background;
   const pauses = (rest.mock.contexts as Pacer[]).map(({ restMs }) => restMs);
   expect(new Set(pauses)).toEqual(new Set([0]));

@@ -8,10 +8,10 @@ import { NodeGroup } from '../replica/in-process-nodes.js';
 it('whenCurrent runs its callback immediately if the node has already caught up', async () => {
   const group = await NodeGroup.start(1);
   try {
-    const { client, parts } = group.nodes[0]!;
+    const { client, components } = group.nodes[0]!;
     await client.get('a');
     const onCurrent = vi.fn();
-    new ServerPort(parts).services.whenCurrent(onCurrent);
+    new ServerPort(components).services.whenCurrent(onCurrent);
     expect(onCurrent).toHaveBeenCalledOnce();
   } finally {
     await group.stop();

@@ -40,14 +40,14 @@ let uuid = '';
 beforeAll(async () => {
   const group = await NodeGroup.start(1, ['-snapshot-min-interval=1h']);
   try {
-    const { client, parts, dataDir } = group.nodes[0]!;
+    const { client, components, dataDir } = group.nodes[0]!;
     await client.set('a', '1');
     sha = String(await client.script('LOAD', 'return 7'));
     await client.config('SET', 'maxmemory-samples', '9');
     await client.save();
     await client.set('b', '2');
     await client.set('short', 'x', 'PX', 1);
-    uuid = parts.members.status().uuid;
+    uuid = components.supervisor.members.status().uuid;
     cpSync(dataDir, image, { recursive: true });
   } finally {
     await group.stop();

@@ -15,9 +15,9 @@ it.each([1, 3])(
   'only a single node hides an expired key before the expiry is logged (nodes: %i)',
   async (size) => {
     group = await NodeGroup.start(size);
-    for (const { client, parts } of group.nodes) {
+    for (const { client, components } of group.nodes) {
       await client.get('k');
-      expect(new ServerPort(parts).safeExpiryTime(parts.time.now()) > 0).toBe(size === 1);
+      expect(new ServerPort(components).safeExpiryTime(components.time.now()) > 0).toBe(size === 1);
     }
   },
 );

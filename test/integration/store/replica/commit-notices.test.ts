@@ -9,10 +9,10 @@ it('does not queue a commit index behind an earlier TLS write before a script', 
   // With two voters, the leader's own sync completes the quorum.
   const group = await NodeGroup.start(2, ['-raft-election-timeout=2s']);
   onTestFinished(() => group.stop());
-  await until(() => group.nodes.some(({ parts }) => parts.core.membershipSettled));
-  const leader = group.nodes.find(({ parts }) => parts.core.role === 'leader')!;
+  await until(() => group.nodes.some(({ components }) => components.core.membershipSettled));
+  const leader = group.nodes.find(({ components }) => components.core.role === 'leader')!;
   const follower = group.nodes.find((node) => node !== leader)!;
-  const { core, durable, links, machine } = leader.parts;
+  const { core, durable, links, machine } = leader.components;
   await leader.client.eval("redis.call('SET', 'count', 0)", 0);
 
   const completions: (() => void)[] = [];
@@ -59,12 +59,12 @@ it.each([
 ])('does not wait for the slower follower to acknowledge the first %s', async (name, ...args) => {
   const group = await NodeGroup.start(3, ['-raft-election-timeout=2s']);
   onTestFinished(() => group.stop());
-  await until(() => group.nodes.some(({ parts }) => parts.core.membershipSettled));
-  const leader = group.nodes.find(({ parts }) => parts.core.role === 'leader')!;
+  await until(() => group.nodes.some(({ components }) => components.core.membershipSettled));
+  const leader = group.nodes.find(({ components }) => components.core.role === 'leader')!;
   const slower = group.nodes.find((node) => node !== leader)!;
-  const { core, links, machine } = leader.parts;
+  const { core, links, machine } = leader.components;
   await leader.client.set('count', 0);
-  await until(() => slower.parts.machine.appliedIndex === core.lastIndex);
+  await until(() => slower.components.machine.appliedIndex === core.lastIndex);
 
   const step = core.step.bind(core);
   vi.spyOn(core, 'step').mockImplementation((message) => {

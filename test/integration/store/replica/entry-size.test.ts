@@ -11,17 +11,17 @@ let group: NodeGroup;
 
 beforeAll(async () => {
   group = await NodeGroup.start(3, ['-raft-election-timeout=2s']);
-  await until(() => group.nodes.some(({ parts }) => parts.core.membershipSettled));
+  await until(() => group.nodes.some(({ components }) => components.core.membershipSettled));
 });
 afterAll(() => group.stop());
 
 describe.each(['leader', 'follower'])('a burst through a %s', (role) => {
-  const member = () => group.nodes.find((node) => node.parts.core.role === role)!;
+  const member = () => group.nodes.find((node) => node.components.core.role === role)!;
 
   async function writesPerEntry(burst: () => Promise<unknown>): Promise<number[]> {
-    const { client, parts } = member();
+    const { client, components } = member();
     await client.set('ready', 1);
-    const apply = vi.spyOn(parts.machine, 'apply');
+    const apply = vi.spyOn(components.machine, 'apply');
     await burst();
     const entries = apply.mock.calls.map(([{ runs }]) => runs);
     apply.mockRestore();

@@ -13,7 +13,7 @@ beforeAll(async () => {
 });
 afterAll(() => group.stop());
 
-const levels = (): number[] => group.nodes.map(({ parts }) => parts.machine.level);
+const levels = (): number[] => group.nodes.map(({ components }) => components.machine.level);
 
 it('the feature level rises once the last member is upgraded, and then locks out older versions', async () => {
   for (const { id, client } of group.nodes) await client.set(id, 'new');
@@ -27,7 +27,7 @@ it('the feature level rises once the last member is upgraded, and then locks out
   }
   while (levels().some((level) => level !== NEXT)) await group.nodes[0]!.client.ping();
   await group.nodes[0]!.client.bgsave();
-  while (group.nodes[0]!.parts.store.snapshot === null) await group.nodes[0]!.client.ping();
+  while (group.nodes[0]!.components.store.snapshot === null) await group.nodes[0]!.client.ping();
   await group.end('node-1');
   await expect(group.run('node-1')).rejects.toMatchObject({
     code: 'E_FEATURE_LEVEL',

@@ -7,7 +7,7 @@ import { Redis } from 'ioredis';
 import type { LogFields, LogOutput } from '../../../../src/observe/logger.js';
 import { Node } from '../../../../src/programs/atlasd/node.js';
 import { FEATURE_LEVEL } from '../../../../src/store/commands/spec.js';
-import type { GroupParts } from '../../../../src/store/member/assemble.js';
+import type { MemberComponents } from '../../../../src/store/member/assemble.js';
 import { type Platform, systemPlatform } from '../../../../src/store/platform/platform.js';
 import type { Config } from '../../../../src/store/settings/load.js';
 import { freePorts } from '../../../harness/ports.js';
@@ -51,7 +51,7 @@ export interface TestNode {
   readonly log: RecordingLog;
   readonly client: Redis;
   readonly dataDir: string;
-  readonly parts: GroupParts;
+  readonly components: MemberComponents;
 }
 
 export class NodeGroup {
@@ -125,8 +125,8 @@ export class NodeGroup {
       log,
       client,
       dataDir: config.dataDir,
-      get parts() {
-        return node.parts!;
+      get components() {
+        return node.components!;
       },
     };
     this.nodes.push(running);

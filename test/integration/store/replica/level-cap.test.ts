@@ -28,7 +28,7 @@ async function levelsOf({ client }: TestNode): Promise<number[]> {
 
 const setCap = ({ client }: TestNode, cap: string) =>
   client.config('SET', 'max-feature-level', cap);
-const isLeader = ({ parts }: TestNode): boolean => parts.core.role === 'leader';
+const isLeader = ({ components }: TestNode): boolean => components.core.role === 'leader';
 
 it.each(['leader', 'follower'])(
   'the cap of one %s holds the level, and lifting it causes no election',
@@ -36,17 +36,17 @@ it.each(['leader', 'follower'])(
     group = await NodeGroup.start(3, [CAP]);
     const { nodes } = group;
     for (const { client } of nodes) await client.set('key', 'value');
-    const { term } = nodes[0]!.parts.core;
+    const { term } = nodes[0]!.components.core;
     const last = nodes.find((node) => isLeader(node) === (role === 'leader'))!;
     for (const node of nodes) if (node !== last) await setCap(node, '');
     await sleep(RISE_MS);
     expect(await levelsOf(last)).toEqual([PREVIOUS, PREVIOUS, FEATURE_LEVEL]);
     await setCap(last, '');
     await eventually('the level rises', () =>
-      nodes.every(({ parts }) => parts.machine.level === FEATURE_LEVEL),
+      nodes.every(({ components }) => components.machine.level === FEATURE_LEVEL),
     );
     expect(await levelsOf(last)).toEqual([FEATURE_LEVEL, FEATURE_LEVEL, FEATURE_LEVEL]);
-    expect(nodes.map(({ parts }) => parts.core.term)).toEqual([term, term, term]);
+    expect(nodes.map(({ components }) => components.core.term)).toEqual([term, term, term]);
   },
 );
 
@@ -67,7 +67,7 @@ it('a single node starts its cluster at the cap, and rises when that is lifted',
   await node.client.set('key', 'value');
   expect(await levelsOf(node)).toEqual([PREVIOUS, PREVIOUS, FEATURE_LEVEL]);
   await setCap(node, String(FEATURE_LEVEL + 5));
-  await eventually('the level rises', () => node.parts.machine.level === FEATURE_LEVEL);
+  await eventually('the level rises', () => node.components.machine.level === FEATURE_LEVEL);
 });
 
 it('the level of a package follows from its version', () => {

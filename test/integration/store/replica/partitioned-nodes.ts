@@ -31,8 +31,8 @@ export class PartitionedNodes {
       Number(id.replace('node-', '')) > voters ? ['-raft-role=replica'] : [];
     this.group = await NodeGroup.start(size, common, (id) => this.#platformOf(id), roleOf, level);
     await eventually('the members have their roles', () =>
-      this.group.nodes.every(({ parts }) => {
-        const { learners, outgoing } = parts.core.committedMembership;
+      this.group.nodes.every(({ components }) => {
+        const { learners, outgoing } = components.core.committedMembership;
         return learners.length === replicas && outgoing.length === 0;
       }),
     );
@@ -48,7 +48,7 @@ export class PartitionedNodes {
 
   /** The committed membership at this node. */
   roles(number: number): { voters: readonly string[]; learners: readonly string[] } {
-    const { voters, learners } = this.node(number).parts.core.committedMembership;
+    const { voters, learners } = this.node(number).components.core.committedMembership;
     return { voters, learners };
   }
 

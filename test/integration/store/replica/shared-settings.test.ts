@@ -66,7 +66,9 @@ describe('three members with different files', () => {
     await Promise.all(load);
     expect(await waitForAgreement('maxmemory-samples')).toBe('5');
     expect(await waitForAgreement('maxmemory')).toBe(`${2 ** 30}`);
-    const settings = group.nodes.map(({ parts }) => parts.machine.dumpState().parts.settings);
+    const settings = group.nodes.map(
+      ({ components }) => components.machine.dumpState().parts.settings,
+    );
     expect(settings[1]).toEqual(settings[0]);
     expect(settings[2]).toEqual(settings[0]);
   });

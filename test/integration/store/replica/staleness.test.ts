@@ -111,7 +111,7 @@ describe('a node in a minority partition', () => {
   it('serves queue statistics and listings over HTTP while a write is waiting', async () => {
     nodes.partition([1, 2]);
     const write = http('/v1/queues/work/enqueue', { payload: 2 });
-    await eventually('the write waits', () => nodes.node(3).parts.writes.proposals.bytes > 0);
+    await eventually('the write waits', () => nodes.node(3).components.writes.proposals.bytes > 0);
     await expectListings(200);
     expect(await (await http('/v1/queues/work/stats')).json()).toMatchObject({ ready: 1 });
     nodes.heal();

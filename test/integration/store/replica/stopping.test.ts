@@ -29,17 +29,17 @@ async function nodeOnFullDisk() {
 }
 
 it('stops without a snapshot while a snapshot waits for disk space', async () => {
-  const { client, parts, node, log } = await nodeOnFullDisk();
+  const { client, components, node, log } = await nodeOnFullDisk();
   await client.bgsave();
-  await eventually('the snapshot waits', async () => (parts.space.blocked ? true : null));
+  await eventually('the snapshot waits', async () => (components.space.blocked ? true : null));
   await node.stop(false);
   expect(log.lines.at(-1)).toMatch(/^Stopped/);
 });
 
 it('stops while a write waits for disk space, even with a final snapshot', async () => {
-  const { client, parts, node, log } = await nodeOnFullDisk();
+  const { client, components, node, log } = await nodeOnFullDisk();
   const waiting = client.set('key', 'not acknowledged').catch(String);
-  await eventually('the write waits', async () => (parts.space.blocked ? true : null));
+  await eventually('the write waits', async () => (components.space.blocked ? true : null));
   await node.stop(true);
   expect(log.lines.at(-1)).toMatch(/^Stopped/);
   expect(await waiting).toMatch(/UNKNOWN|closed/);
@@ -50,7 +50,9 @@ it('a leader closes its ports only after another member has taken over', async (
   const { nodes } = group;
   const leader = await eventually(
     'all members follow a leader',
-    () => nodes.find(({ id }) => nodes.every(({ parts }) => parts.core.leader === id)) ?? null,
+    () =>
+      nodes.find(({ id }) => nodes.every(({ components }) => components.core.leader === id)) ??
+      null,
   );
   await Promise.all(nodes.map(({ client }) => client.set('key', 'replicated')));
   await leader.node.stop(false);
@@ -104,13 +106,13 @@ it('a final snapshot has the writes that a running snapshot lacks', async () => 
     await disk.rename(from, to);
   };
   group = await NodeGroup.start(1, [], () => ({ ...systemPlatform, disk: { ...disk, rename } }));
-  const [{ node, client, parts }] = group.nodes as [TestNode];
-  const takeLast = vi.spyOn(parts.own, 'takeLast');
+  const [{ node, client, components }] = group.nodes as [TestNode];
+  const takeLast = vi.spyOn(components.snapshotter, 'takeLast');
   await client.set('key', 'first');
   await client.bgsave();
   await eventually('the snapshot waits', async () => isDelayed);
   await client.set('key', 'last');
-  const { appliedIndex } = parts.machine;
+  const { appliedIndex } = components.machine;
   await node.stop(true);
-  expect(parts.store.snapshot?.index).toBeGreaterThanOrEqual(appliedIndex);
+  expect(components.store.snapshot?.index).toBeGreaterThanOrEqual(appliedIndex);
 });

@@ -18,7 +18,7 @@ it('a pending write does not time out because the node was paused', async () => 
   await group.end('node-2');
   await group.end('node-3');
   const write = one!.client.set('key', 'after');
-  await until(() => one!.parts.writes.proposals.bytes > 0);
+  await until(() => one!.components.writes.proposals.bytes > 0);
   skipped = 60_000;
   // Allow a few timeout checks to run.
   await sleep(300);

@@ -26,9 +26,9 @@ afterEach(async () => {
 
 async function makeLeader(id: string): Promise<TestNode> {
   const node = group.nodes.find((each) => each.id === id)!;
-  while (node.parts.core.role !== 'leader') {
+  while (node.components.core.role !== 'leader') {
     await node.client.call('RAFT.TRANSFER', id).catch(() => {});
-    await until(() => group.nodes.some(({ parts }) => parts.core.role === 'leader'));
+    await until(() => group.nodes.some(({ components }) => components.core.role === 'leader'));
   }
   return node;
 }
@@ -74,7 +74,7 @@ it('keys on a single node expire on time when its clock is changed', async () =>
     await client.set('short', 'x', 'PX', 200);
     clockOffsets.set('node-1', step);
     // Let the node notice the clock change.
-    await until(() => Math.abs(node!.parts.machine.clocksAhead) > HOUR / 2);
+    await until(() => Math.abs(node!.components.machine.clocksAhead) > HOUR / 2);
     // Clients compute timestamps from the corrected clock.
     const moment = Date.now() + step + 600_000;
     await client.set('at', 'x', 'PXAT', moment);
@@ -87,7 +87,7 @@ it('keys on a single node expire on time when its clock is changed', async () =>
     expect(Math.abs((await client.pexpiretime('at')) - moment)).toBeLessThan(60_000);
     while ((await client.exists('short')) > 0);
     clockOffsets.clear();
-    await until(() => Math.abs(node!.parts.machine.clocksAhead) < 60_000);
+    await until(() => Math.abs(node!.components.machine.clocksAhead) < 60_000);
   }
 });
 
@@ -111,7 +111,9 @@ it.each([1, 3])('%d node(s) restarted while slewing count only the downtime', as
   };
   await group.nodes[0]!.client.set('before', 'x', 'PX', 600_000);
   setClocks(HOUR);
-  await until(() => group.nodes.every(({ parts }) => parts.machine.clocksAhead > HOUR / 2));
+  await until(() =>
+    group.nodes.every(({ components }) => components.machine.clocksAhead > HOUR / 2),
+  );
   await group.nodes[0]!.client.set('session', 'x', 'PX', 600_000);
   await group.nodes[0]!.client.set('lock', 'x', 'PX', 90_000);
 
@@ -119,7 +121,7 @@ it.each([1, 3])('%d node(s) restarted while slewing count only the downtime', as
     await Promise.all(ids.map((id) => group.end(id)));
     setClocks(HOUR + downtime);
     const [node] = await Promise.all(ids.map((id) => group.run(id)));
-    await until(() => group.nodes.some(({ parts }) => parts.core.role === 'leader'));
+    await until(() => group.nodes.some(({ components }) => components.core.role === 'leader'));
     await node!.client.set('write', 'x');
     expect(await node!.client.exists('lock')).toBe(0);
     for (const key of ['before', 'session']) {
@@ -137,14 +139,16 @@ it('a leader that was down when the clocks jumped learns the lag from a follower
   expect(await group.nodes[2]!.client.get('session')).toBe('x');
   await group.end('node-3');
   for (const id of ['node-1', 'node-2', 'node-3']) clockOffsets.set(id, HOUR);
-  await until(() => group.nodes.every(({ parts }) => parts.machine.clocksAhead > HOUR / 2));
+  await until(() =>
+    group.nodes.every(({ components }) => components.machine.clocksAhead > HOUR / 2),
+  );
   await group.end('node-2');
   await group.end('node-1');
 
   // node-2 votes, but does not start an election.
   group.reconfigure('node-2', { raftElectionTimeout: 60_000 });
   const [absent] = await Promise.all([group.run('node-3'), group.run('node-2')]);
-  await until(() => absent.parts.core.role === 'leader');
+  await until(() => absent.components.core.role === 'leader');
   await absent.client.set('write', 'x');
   expect(await absent.client.pttl('session')).toBeGreaterThan(400_000);
 });
@@ -156,7 +160,8 @@ it.each(['node-1', 'node-3'])(
     const ids = group.nodes.map(({ id }) => id);
     const setClocks = async (ms: number) => {
       for (const id of ids) clockOffsets.set(id, ms);
-      const isNoticed = ({ parts }: TestNode) => Math.abs(parts.machine.clocksAhead - ms) < 60_000;
+      const isNoticed = ({ components }: TestNode) =>
+        Math.abs(components.machine.clocksAhead - ms) < 60_000;
       await until(() => group.nodes.every(isNoticed));
     };
     const { client } = await makeLeader('node-1');
@@ -173,9 +178,9 @@ it.each(['node-1', 'node-3'])(
     // The follower votes, but does not start an election.
     group.reconfigure(followerId, { raftElectionTimeout: 60_000 });
     const [leader] = await Promise.all([group.run(leaderId), group.run(followerId)]);
-    await until(() => leader.parts.core.role === 'leader');
+    await until(() => leader.components.core.role === 'leader');
     await leader.client.set('write', 'x');
-    expect(leader.parts.machine.clocksAhead).toBeLessThan(60_000);
+    expect(leader.components.machine.clocksAhead).toBeLessThan(60_000);
     expect(await leader.client.exists('lock')).toBe(0);
   },
 );

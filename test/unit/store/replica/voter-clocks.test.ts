@@ -11,7 +11,7 @@ import { BODY_OFFSET, FrameKind } from '../../../../src/store/peer/frame.js';
 import { membershipOf } from '../../../../src/store/raft/membership.js';
 import { ClusterTime } from '../../../../src/store/replica/cluster-time.js';
 import { SavedClockLag } from '../../../../src/store/replica/saved-clock-lag.js';
-import { VoterClocks, type VoterClocksParts } from '../../../../src/store/replica/voter-clocks.js';
+import { VoterClocks, type VoterClocksDeps } from '../../../../src/store/replica/voter-clocks.js';
 
 const NOW = 1_800_000_000_000;
 const HOUR = 3_600_000;
@@ -59,7 +59,7 @@ class Leader {
         expect(askedAt).toBe(this.clock.passed * 1000);
         this.questions.push(to);
       },
-    } as unknown as VoterClocksParts['links'];
+    } as unknown as VoterClocksDeps['links'];
     this.time = new ClusterTime(this.clock, stored);
     const { clock, time, machine } = this;
     const logger = { info() {}, warn: (text: string) => void this.warnings.push(text) };

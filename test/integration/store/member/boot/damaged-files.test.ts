@@ -54,17 +54,17 @@ async function makeImage(kind: NodeKind): Promise<void> {
   const args = ['-disk-reserve=64kb', '-snapshot-min-interval=1h'];
   const group = await NodeGroup.start(kind === 'alone' ? 1 : 3, args);
   try {
-    const [{ client, parts, dataDir }] = group.nodes as [NodeGroup['nodes'][0]];
+    const [{ client, components, dataDir }] = group.nodes as [NodeGroup['nodes'][0]];
     await client.mset('a', '1', 'b', 'x'.repeat(300));
     await client.rpush('list', '1', '2', '3');
     await client.bgsave();
-    while (parts.store.snapshot === null) await client.set('tick', `${Math.random()}`);
+    while (components.store.snapshot === null) await client.set('tick', `${Math.random()}`);
     await client.set('c', '2');
-    await parts.store.rotate();
+    await components.store.rotate();
     for (let i = 0; i < 3; i++) await client.set(`d${i}`, 'y'.repeat(40));
     while (!existsSync(join(dataDir, 'helios.reserve'))) await client.ping();
     // Wait until the cluster ID is saved. Without it, the node would start as a new member.
-    await parts.stable.load();
+    await components.stable.load();
     cpSync(dataDir, join(root, kind), { recursive: true });
   } finally {
     await group.stop();

@@ -37,12 +37,12 @@ beforeAll(async () => {
   // The image has no commit ring, which would repair damage to the last records.
   const group = await NodeGroup.start(1, ['-snapshot-min-interval=1h', '-aof-fsync=interval']);
   try {
-    const { client, parts, dataDir } = group.nodes[0]!;
+    const { client, components, dataDir } = group.nodes[0]!;
     await client.set('a', '1');
     await client.bgsave();
     // Each record of the image is damaged in a copy of its own, so there must be only a few.
     for (const value of ['1', '2', '3']) await client.set('tick', value);
-    await until(() => parts.store.snapshot !== null);
+    await until(() => components.store.snapshot !== null);
     await client.set('b', '2');
     cpSync(dataDir, image, { recursive: true });
   } finally {

@@ -62,32 +62,32 @@ async function fallBehind(args: readonly string[], saves = false) {
   const lagging = nodes[2]!;
   await nodes[0]!.client.set('first', '1');
   await eventually('all have it', () =>
-    nodes.every(({ parts }) => parts.machine.keyspace.size > 0),
+    nodes.every(({ components }) => components.machine.keyspace.size > 0),
   );
   if (saves) for (const { client } of nodes) await client.save();
   net.set(false);
-  const behind = lagging.parts.core.lastIndex;
+  const behind = lagging.components.core.lastIndex;
   const others = nodes.slice(0, 2);
   let n = 0;
   await eventually('the others have compacted', async () => {
     for (let i = 0; i < 20; i++) await nodes[0]!.client.set(`k${n++}`, 'x').catch(() => 0);
-    return others.every(({ parts }) => parts.core.status().firstIndex > behind + 20);
+    return others.every(({ components }) => components.core.status().firstIndex > behind + 20);
   });
   return { nodes, late: lagging, others, heal: () => net.set(true) };
 }
 
 async function expectConverged(nodes: readonly TestNode[]): Promise<void> {
   await eventually('all members have caught up', () => {
-    const applied = new Set(nodes.map(({ parts }) => parts.machine.appliedIndex));
+    const applied = new Set(nodes.map(({ components }) => components.machine.appliedIndex));
     const [first] = nodes;
-    return applied.size === 1 && applied.has(first!.parts.core.lastIndex);
+    return applied.size === 1 && applied.has(first!.components.core.lastIndex);
   });
   const digests = nodes.map(({ client, id }) =>
     id === 'node-3' ? null : client.call('debug', 'digest'),
   );
   expect(new Set((await Promise.all(digests)).filter((each) => each !== null)).size).toBe(1);
-  const [size] = nodes.map(({ parts }) => parts.machine.keyspace.size);
-  for (const { parts } of nodes) expect(parts.machine.keyspace.size).toBe(size);
+  const [size] = nodes.map(({ components }) => components.machine.keyspace.size);
+  for (const { components } of nodes) expect(components.machine.keyspace.size).toBe(size);
 }
 
 describe('a member that is behind', () => {
@@ -115,7 +115,7 @@ describe('a member that is behind', () => {
     await eventually('the snapshot is the last', async () => {
       for (const { client } of others) await client.save();
       return others.every(
-        ({ parts: { core, store } }) => core.lastIndex === (store.snapshot?.index ?? 0),
+        ({ components: { core, store } }) => core.lastIndex === (store.snapshot?.index ?? 0),
       );
     });
     const waiting = lagging.client.get('first');
@@ -126,16 +126,16 @@ describe('a member that is behind', () => {
 
   it('refuses a snapshot while the previous one is waiting for the disk', async () => {
     const { nodes, late: lagging, others, heal } = await fallBehind(['-log-history-size=0']);
-    const { durable, transfer } = lagging.parts;
+    const { durable, transfer } = lagging.components;
     const submit = durable.submit.bind(durable);
     const held: Parameters<typeof submit>[] = [];
     durable.submit = (...args) => void (transfer.installing ? held.push(args) : submit(...args));
     heal();
     await eventually('a snapshot is being installed', () => transfer.installing);
-    const leader = others.find(({ parts }) => parts.core.role === 'leader')!;
+    const leader = others.find(({ components }) => components.core.role === 'leader')!;
     await leader.client.set('later', '1');
     await eventually('a second snapshot is written', () => leader.client.save().catch(() => null));
-    leader.parts.served.sendForRebuild(lagging.id, 0);
+    leader.components.served.sendForRebuild(lagging.id, 0);
     await eventually('it is refused', () => countLogLines(leader, 'is being installed') > 0);
     durable.submit = submit;
     for (const args of held) submit(...args);
@@ -144,16 +144,16 @@ describe('a member that is behind', () => {
 
   it('has its running snapshot transfer cancelled when the leader starts another', async () => {
     const { nodes, late: lagging, others, heal } = await fallBehind(['-log-history-size=0']);
-    const { store } = lagging.parts;
+    const { store } = lagging.components;
     const create = store.createSnapshot.bind(store);
     const held: (() => void)[] = [];
     store.createSnapshot = () => new Promise<void>((go) => held.push(go)).then(() => create());
     heal();
     await eventually('a stream has begun', () => held.length > 0);
-    const leader = others.find(({ parts }) => parts.core.role === 'leader')!;
+    const leader = others.find(({ components }) => components.core.role === 'leader')!;
     await eventually('the first one ends', () => {
       // No stream starts while the leader is replacing its snapshot, so the request is repeated.
-      leader.parts.served.sendForRebuild(lagging.id, 0);
+      leader.components.served.sendForRebuild(lagging.id, 0);
       return countLogLines(leader, 'Snapshot not sent') > 0;
     });
     expect(countLogLines(leader, 'the snapshot is no longer needed')).toBeGreaterThan(0);
@@ -164,9 +164,10 @@ describe('a member that is behind', () => {
 
   it('gets a snapshot if the log on disk cannot be read', async () => {
     const { nodes, late: lagging, others, heal } = await fallBehind([]);
-    for (const { parts } of others) {
-      for (const { path, maxIndex } of parts.store.files) {
-        if (maxIndex > 0 && maxIndex <= parts.store.snapshot!.index) rmSync(path, { force: true });
+    for (const { components } of others) {
+      for (const { path, maxIndex } of components.store.files) {
+        if (maxIndex > 0 && maxIndex <= components.store.snapshot!.index)
+          rmSync(path, { force: true });
       }
     }
     heal();
@@ -179,8 +180,8 @@ describe('a member that is behind', () => {
     ['the member is past the last snapshot', true],
   ])('gets a new snapshot if the log on disk is damaged and %s', async (_, saves) => {
     const { nodes, late: lagging, others, heal } = await fallBehind(NO_SNAPSHOTS, saves);
-    for (const { parts } of others) {
-      const { path } = parts.store.files.at(-1)!;
+    for (const { components } of others) {
+      const { path } = components.store.files.at(-1)!;
       const bytes = readFileSync(path);
       bytes[bytes.indexOf('k10')]! ^= 16;
       writeFileSync(path, bytes, { flag: 'r+' });
@@ -198,8 +199,8 @@ describe('a member that is behind', () => {
         return info.includes('rdb_bgsave_in_progress:0');
       });
     }
-    for (const { parts } of others) {
-      const { path } = parts.store.snapshot!;
+    for (const { components } of others) {
+      const { path } = components.store.snapshot!;
       const bytes = readFileSync(path);
       bytes[bytes.length >> 1]! ^= 16;
       writeFileSync(path, bytes);

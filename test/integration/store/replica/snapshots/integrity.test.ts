@@ -23,9 +23,9 @@ async function start(size: number): Promise<TestNode[]> {
 
 function leaderOf(nodes: readonly TestNode[]): Promise<TestNode> {
   return eventually('a leader', () => {
-    const leaders = nodes.filter(({ parts }) => parts.core.role === 'leader');
+    const leaders = nodes.filter(({ components }) => components.core.role === 'leader');
     const [leader] = leaders;
-    const known = nodes.every(({ parts }) => parts.core.leader === leader?.id);
+    const known = nodes.every(({ components }) => components.core.leader === leader?.id);
     return leaders.length === 1 && known ? leader! : null;
   });
 }
@@ -50,16 +50,16 @@ async function info(node: TestNode, field: string): Promise<string> {
 
 /** Changes a value without a log entry. */
 function damage(node: TestNode, key = 'victim', value = 'damaged'): void {
-  const { table } = node.parts.machine.keyspace.database(0);
+  const { table } = node.components.machine.keyspace.database(0);
   const slot = table.find(key);
   expect(slot).toBeGreaterThanOrEqual(0);
   table.setValue(slot, value);
 }
 
 async function waitUntilApplied(nodes: readonly TestNode[]): Promise<void> {
-  const index = Math.max(...nodes.map(({ parts }) => parts.core.commitIndex));
+  const index = Math.max(...nodes.map(({ components }) => components.core.commitIndex));
   await eventually('all have applied it', () =>
-    nodes.every(({ parts }) => parts.machine.appliedIndex >= index),
+    nodes.every(({ components }) => components.machine.appliedIndex >= index),
   );
 }
 
@@ -98,7 +98,7 @@ describe('a quarantined member', () => {
     const leader = await leaderOf(group.nodes);
     const member = group.nodes.find((node) => node !== leader)!;
     await member.client.set('ready', 1);
-    await eventually('a settled membership', () => leader.parts.core.membershipSettled);
+    await eventually('a settled membership', () => leader.components.core.membershipSettled);
     await waitUntilApplied(group.nodes);
     return [leader, member];
   }
@@ -112,16 +112,19 @@ describe('a quarantined member', () => {
 
   it('takes a snapshot that contains only some of its pending writes', async () => {
     const [leader, member] = await startPair();
-    const { applier, core, integrity, machine } = member.parts;
+    const { applier, core, integrity, machine } = member.components;
     const stall = vi.spyOn(applier, 'run').mockReturnValue(true);
     const forward = async (key: string): Promise<void> => {
       member.client.set(key, 'x').catch(() => {});
       await eventually(`the leader has ${key}`, () => leader.client.get(key));
     };
     await forward('in the snapshot');
-    await leader.parts.own.take(true);
+    await leader.components.snapshotter.take(true);
     await forward('after the snapshot');
-    await eventually('both are committed', () => core.commitIndex >= leader.parts.core.commitIndex);
+    await eventually(
+      'both are committed',
+      () => core.commitIndex >= leader.components.core.commitIndex,
+    );
     integrity.replaceData('test', machine.appliedIndex + 1);
     stall.mockRestore();
     await expectRecovery(member);
@@ -130,12 +133,12 @@ describe('a quarantined member', () => {
 
   it('answers no write twice if its data is replaced again during the replay', async () => {
     const [leader, member] = await startPair();
-    const { applier, integrity } = member.parts;
-    await leader.parts.own.take(true);
+    const { applier, integrity } = member.components;
+    await leader.components.snapshotter.take(true);
     await member.client.incr('count');
     const stall = vi.spyOn(applier, 'run').mockReturnValue(true);
     for (const installs of [1, 2]) {
-      integrity.replaceData('test', leader.parts.store.snapshot!.index);
+      integrity.replaceData('test', leader.components.store.snapshot!.index);
       await eventually('a rollback', () => countLogLines(member, 'Snapshot installed') >= installs);
     }
     stall.mockRestore();
@@ -147,8 +150,8 @@ describe('a quarantined member', () => {
     'recovers while a newer snapshot of its own waits in %s',
     async (step) => {
       const [leader, member] = await startPair();
-      const { store, own, integrity } = member.parts;
-      await leader.parts.own.take(true);
+      const { store, snapshotter, integrity } = member.components;
+      await leader.components.snapshotter.take(true);
       await member.client.set('newer', 'x');
       let release = (): void => {};
       const gate = new Promise<void>((resolve) => {
@@ -159,15 +162,15 @@ describe('a quarantined member', () => {
         await gate;
         return original(...args);
       });
-      const attempt = own.take(true).catch(() => {});
+      const attempt = snapshotter.take(true).catch(() => {});
       await eventually('the snapshot is held', () => held.mock.calls.length > 0);
       // The received snapshot waits for earlier disk writes, and the own one overtakes it.
-      const { durable } = member.parts;
+      const { durable } = member.components;
       const submit = durable.submit.bind(durable);
       vi.spyOn(durable, 'submit').mockImplementation((hardState, records, done) => {
         void attempt.then(() => submit(hardState, records, done));
       });
-      integrity.replaceData('test', leader.parts.store.snapshot!.index);
+      integrity.replaceData('test', leader.components.store.snapshot!.index);
       await eventually('a snapshot arrives', () => countLogLines(leader, 'Snapshot sent') > 0);
       release();
       await expectRecovery(member);

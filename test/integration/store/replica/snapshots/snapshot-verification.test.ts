@@ -52,17 +52,17 @@ describe('a snapshot that is damaged', () => {
   it('is removed, the log stays, and the next one succeeds', async () => {
     const { disk, state } = damagingDisk();
     group = await NodeGroup.start(1, [], () => ({ ...systemPlatform, disk }));
-    const [{ client, dataDir, log, parts }] = group.nodes as [(typeof group.nodes)[0]];
+    const [{ client, dataDir, log, components }] = group.nodes as [(typeof group.nodes)[0]];
     await client.mset('a', '1', 'b', 'text', 'c', '3');
     await client.rpush('list', 'x', 'y');
     await client.save();
-    const bytes = parts.store.snapshot!.bytes;
-    const before = parts.store.snapshot!.index;
+    const bytes = components.store.snapshot!.bytes;
+    const before = components.store.snapshot!.index;
     await client.set('d', '4');
     for (let at = 0; at < bytes; at += 7) {
       state.damageAt = at;
       await expect(client.save(), `byte ${at}`).rejects.toThrow(/Snapshot failed/);
-      expect(parts.store.snapshot!.index).toBe(before);
+      expect(components.store.snapshot!.index).toBe(before);
       // A manifest write may still be in progress.
       expect(files(dataDir).filter((name) => /^temp-(?!.*manifest)/.test(name))).toEqual([]);
     }
@@ -72,7 +72,7 @@ describe('a snapshot that is damaged', () => {
     expect(log.lines.filter((line) => line.includes('the log is kept'))).toHaveLength(tries);
     state.damageAt = -1;
     expect(await client.save()).toBe('OK');
-    expect(parts.store.snapshot!.index).toBeGreaterThan(before);
+    expect(components.store.snapshot!.index).toBeGreaterThan(before);
     expect(await client.info('persistence')).toMatch(/rdb_last_bgsave_status:ok/);
     expect(await client.get('d')).toBe('4');
   });

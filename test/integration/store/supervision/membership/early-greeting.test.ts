@@ -49,7 +49,7 @@ it('two nodes form a cluster even if an early handshake reply arrives last', asy
   );
   try {
     await eventually('one leads', () =>
-      group.nodes.some(({ parts }) => parts.core.commitIndex > 0),
+      group.nodes.some(({ components }) => components.core.commitIndex > 0),
     );
     expect(await group.nodes[1]!.client.set('a', '1')).toBe('OK');
   } finally {

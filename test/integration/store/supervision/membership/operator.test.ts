@@ -13,9 +13,9 @@ it('a member is demoted, promoted, removed, reset and added again', async () => 
   await eventually('all serve', () =>
     Promise.all(group.nodes.map(({ client }) => client.set('key', 'before'))),
   );
-  const followers = group.nodes.filter(({ parts }) => parts.core.role !== 'leader');
+  const followers = group.nodes.filter(({ components }) => components.core.role !== 'leader');
   const [via, member] = followers as [TestNode, TestNode];
-  const { core } = via.parts;
+  const { core } = via.components;
   const { address } = core.membership.roster.members.find(({ id }) => id === member.id)!;
   const change = async (command: string, args: string[], voters: number, learners: number) => {
     await eventually(command, () => via.client.call(command, member.id, ...args));

@@ -33,7 +33,7 @@ async function start(
 }
 
 function uuidOf(nodes: PartitionedNodes, number: number): string {
-  return nodes.node(number).parts.members.status().uuid;
+  return nodes.node(number).components.supervisor.members.status().uuid;
 }
 
 async function recoveryFinding(nodes: PartitionedNodes, number: number): Promise<string> {
@@ -48,7 +48,7 @@ it('promotes a replica, keeps the roles of the survivors, and fences the old sit
   nodes.partition([1, 2], [3, 4, 5]);
   await nodes.answers(1, 'SET key lost', 'OK');
   await eventually('the minority has no leader', () =>
-    [3, 4, 5].every((at) => nodes.node(at).parts.core.leader === ''),
+    [3, 4, 5].every((at) => nodes.node(at).components.core.leader === ''),
   );
   expect(await nodes.ask(4, 'RAFT.RECOVER node-4')).toMatch(
     /last entry is \d+ of 20\S+Z, \d+\.\d s old.*members: node-3, node-5\. Lost members: node-1, node-2/,
@@ -61,7 +61,7 @@ it('promotes a replica, keeps the roles of the survivors, and fences the old sit
   // Contact with one recovered member fences node-2, so the old site loses its quorum.
   nodes.partition([1, 2], [3, 4, 5], [2, 5]);
   await nodes.answers(2, 'GET key', 'removed from the cluster');
-  await eventually('node-1 has no leader', () => nodes.node(1).parts.core.leader === '');
+  await eventually('node-1 has no leader', () => nodes.node(1).components.core.leader === '');
   expect(await recoveryFinding(nodes, 2)).toContain('from before a disaster recovery');
   nodes.heal();
   await nodes.answers(1, 'SET key old', 'removed from the cluster');
@@ -142,7 +142,7 @@ it('keeps two separately promoted replicas apart, even after a restart', async (
 
 it('does not serve a slot that migrated away within the lag of the replica', async () => {
   const [nodes, other] = await Promise.all([start(1, 1), start(1, 0)]);
-  const target = other.node(1).parts.respAddress;
+  const target = other.node(1).components.respAddress;
   await other.ask(1, 'FLUSHALL');
   expect(await nodes.ask(1, `GROUPS ADD ${target}`)).not.toMatch(/^ERR/);
   await nodes.answers(2, 'SET kept here', 'OK');
@@ -155,13 +155,13 @@ it('does not serve a slot that migrated away within the lag of the replica', asy
   expect(reply).toContain('has claimed its slots');
   expect(await nodes.ask(2, 'GET kept')).toBe('here');
   expect(await nodes.ask(2, 'GET key')).toBe(`MOVED ${keySlot('key')} ${target}`);
-  await other.answers(1, 'GET kept', nodes.node(2).parts.respAddress);
+  await other.answers(1, 'GET kept', nodes.node(2).components.respAddress);
   expect(await other.ask(1, `GROUPS REMOVE ${reply.split(' ').at(-1)}`)).not.toMatch(/^ERR/);
 });
 
 it('recovers every shard after the loss of their common home site', async () => {
   const [one, two] = await Promise.all([start(1, 1), start(1, 1)]);
-  const target = two.node(1).parts.respAddress;
+  const target = two.node(1).components.respAddress;
   await two.ask(1, 'FLUSHALL');
   await one.ask(1, `GROUPS ADD ${target}`);
   await one.answers(2, 'SET kept here', 'OK');
@@ -173,7 +173,7 @@ it('recovers every shard after the loss of their common home site', async () => 
   for (const shard of [one, two]) {
     expect(await shard.ask(2, 'RAFT.RECOVER node-2')).toContain('serves no slots until');
   }
-  const promoted = two.node(2).parts.respAddress;
+  const promoted = two.node(2).components.respAddress;
   expect(await one.ask(2, `GROUPS CLAIM FORCE WITH ${promoted}`)).toMatch(/^0-/);
   expect(await two.ask(2, 'GROUPS CLAIM FORCE')).toBe(String(keySlot('key')));
   expect(await one.ask(2, 'GET kept')).toBe('here');
@@ -192,7 +192,7 @@ it("after a recovery, restore and retention prefer the recovered site's backups,
   const backUp = (n: number) => cli(['-p', nodes.port(n), 'backup', '--to', place]);
   const restore = async (name: string, ...args: string[]) =>
     (await cli(['restore', '--from', place, '--data-dir', `${directory}/${name}`, ...args])).out;
-  const { commitIndex } = nodes.node(1).parts.core;
+  const { commitIndex } = nodes.node(1).components.core;
   await eventually(
     'a backup has the shared key',
     async () => (await newest())!.last.index >= commitIndex,
@@ -203,7 +203,7 @@ it("after a recovery, restore and retention prefer the recovered site's backups,
   await backUp(1);
 
   await nodes.answers(2, 'RAFT.RECOVER node-2', 'goes on alone');
-  const { id } = nodes.node(2).parts.core.membership.roster.timeline!;
+  const { id } = nodes.node(2).components.core.membership.roster.timeline!;
   await eventually('there is a new backup', async () => (await newest())?.about.timeline === id);
   await nodes.group.end('node-1');
   const scheduled = (await newest())!.title;

@@ -7,7 +7,7 @@ import type { Clock } from '../../../../../src/platform/time/clock.js';
 import { systemClock } from '../../../../../src/platform/time/clock.js';
 import type { Append } from '../../../../../src/store/raft/messages.js';
 import {
-  type FeederParts,
+  type FeederDeps,
   feedHistory,
 } from '../../../../../src/store/replica/snapshots/history-feeder.js';
 import { openLogStore } from '../../../../../src/store/storage/log-recovery.js';
@@ -74,7 +74,7 @@ async function feed(followerTerms: readonly number[], delayedThrough = 0) {
   const { store } = await openLogStore(storeOptions(temporaryDirectory()));
   for (const [at, term] of LEADER_TERMS.entries()) await append(store, item(at + 1, term));
   const { log, progress, take } = fakeFollower(followerTerms, delayedThrough);
-  const parts = {
+  const deps = {
     nodeId: 'a',
     core: { bulkProgress: () => (progress.match >= BASE ? null : { ...progress }) },
     store,
@@ -82,9 +82,9 @@ async function feed(followerTerms: readonly number[], delayedThrough = 0) {
     disk: systemDisk,
     clock: virtualClock(),
   };
-  const outcome = await feedHistory(parts as unknown as FeederParts, 'b', null);
+  const outcome = await feedHistory(deps as unknown as FeederDeps, 'b', null);
   await store.close();
-  return { outcome, log, virtualMs: parts.clock.monotonic() };
+  return { outcome, log, virtualMs: deps.clock.monotonic() };
 }
 
 describe('catch-up from the on-disk log', () => {

@@ -6,7 +6,7 @@ import { BODY_OFFSET, FrameKind } from '../../../../../src/store/peer/frame.js';
 import { membershipOf } from '../../../../../src/store/raft/membership.js';
 import {
   Integrity,
-  type IntegrityParts,
+  type IntegrityDeps,
 } from '../../../../../src/store/replica/snapshots/integrity.js';
 
 it('a quarantined member requests a snapshot that leaves no gap before its log, even after a late digest check', () => {
@@ -32,7 +32,7 @@ it('a quarantined member requests a snapshot that leaves no gap before its log, 
     clock: { monotonic: () => 1, after: () => ({ cancel: () => {} }) },
     logger: { error: () => {} },
     onQuarantine: () => {},
-  } as unknown as IntegrityParts);
+  } as unknown as IntegrityDeps);
   void integrity.compare(100, 'wrong', 0);
   integrity.onDigest('b', { index: 100, digest: 'right', wanted: false });
   integrity.onDigest('c', { index: 100, digest: 'right', wanted: false });

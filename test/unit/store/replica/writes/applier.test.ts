@@ -1,7 +1,7 @@
 // The applier holds back entries while a snapshot's old values fill the memory.
 
 import { expect, it } from 'vitest';
-import { Applier, type ApplierParts } from '../../../../../src/store/replica/writes/applier.js';
+import { Applier, type ApplierDeps } from '../../../../../src/store/replica/writes/applier.js';
 import { LoneMachine } from '../../../../harness/lone-machine.js';
 
 const MB = 2 ** 20;
@@ -25,7 +25,7 @@ it('stops when the old values exceed the capacity, and resumes after the snapsho
     thrift: { noteApplyTime: () => {} },
     sink: { beforeApply: () => {}, applied: () => {} },
     clock: { monotonic: () => 0 },
-  } as unknown as ApplierParts);
+  } as unknown as ApplierDeps);
   applier.capacity = KEYS * MB;
   const finishSnapshot = member.beginSnapshot();
   expect([applier.run(), applier.run()]).toEqual([false, false]);

@@ -7,19 +7,22 @@ import { EntryBuffers } from '../../../../../src/store/peer/entry-buffers.js';
 import { encodeNack, NackReason } from '../../../../../src/store/peer/proposal-codec.js';
 import type { PendingWrite } from '../../../../../src/store/replica/group.js';
 import { Pacing } from '../../../../../src/store/replica/pacing.js';
-import { Thrift } from '../../../../../src/store/replica/writes/thrift.js';
+import { Absence, type AbsenceDeps } from '../../../../../src/store/replica/writes/absence.js';
+import { Thrift, type ThriftDeps } from '../../../../../src/store/replica/writes/thrift.js';
 import {
   WritePath,
-  type WritePathParts,
+  type WritePathDeps,
 } from '../../../../../src/store/replica/writes/write-path.js';
 
 const BYTES = 2 ** 20;
 const UNUSED = { firstIndex: 6, appliedIndex: 5, isDrained: true, turns: 2 };
 
 function createWritePath(fakes: object): WritePath {
-  const parts = fakes as WritePathParts;
-  const thrift = new Thrift({ ...parts, hasRemoteListeners: () => false });
-  return new WritePath({ ...parts, pacing: new Pacing(parts), thrift });
+  const deps = { leaderWatch: { requestTimeoutMs: 5000 }, ...fakes } as WritePathDeps &
+    AbsenceDeps &
+    ThriftDeps;
+  const thrift = new Thrift({ ...deps, hasRemoteListeners: () => false });
+  return new WritePath({ ...deps, pacing: new Pacing(deps), thrift, absence: new Absence(deps) });
 }
 
 test.each([
@@ -147,7 +150,7 @@ test.each([
     sent = 0;
     for (let i = 0; i < times; i++) {
       action();
-      writes.beginTurn(0, 5000);
+      writes.beginTurn(0);
       writes.forward();
     }
     return sent;
@@ -189,7 +192,7 @@ test.each([
   writes.forward();
   for (; now < 5000; now += 500) {
     writes.poll(now, -1, false);
-    writes.beginTurn(now, 5000);
+    writes.beginTurn(now);
   }
   expect(sentAt.slice(0, 2)).toEqual([0, expected]);
 });

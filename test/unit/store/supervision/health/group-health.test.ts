@@ -10,7 +10,7 @@ import {
 import { silentLogger } from '../../../../../src/observe/logger.js';
 import type { HealthReport } from '../../../../../src/store/peer/health-codec.js';
 import { membershipOf } from '../../../../../src/store/raft/membership.js';
-import type { GroupContext } from '../../../../../src/store/replica/group-context.js';
+import type { SupervisionContext } from '../../../../../src/store/supervision/context.js';
 import { DiskMonitor } from '../../../../../src/store/supervision/health/disk-monitor.js';
 import { FlushLatency } from '../../../../../src/store/supervision/health/flush-latency.js';
 import { GroupHealth } from '../../../../../src/store/supervision/health/group-health.js';
@@ -49,18 +49,23 @@ function setup(voters = ['a', 'b', 'c']) {
     clock: { monotonic: () => state.now },
     logger: silentLogger,
     schedule: () => {},
+    replica: {
+      get flushProgress() {
+        return state.flush;
+      },
+      proposeProbe: () => 10,
+    },
     links: {
       isUp: (id: string) => !state.down.has(id),
       broadcastHealth: ({ conditions }: HealthReport) =>
         sent.push(conditionNames(conditions).join()),
     },
-  } as unknown as GroupContext;
+  } as unknown as SupervisionContext;
   const health: GroupHealth = new GroupHealth(context, () => disks.conditions);
   const disks = new DiskMonitor({
     ...context,
     health,
     space,
-    flush: () => state.flush,
     stallTicks: TICKS,
     latency: new FlushLatency(store, TICK_MS),
   });
@@ -70,11 +75,10 @@ function setup(voters = ['a', 'b', 'c']) {
     disks,
     facts: (id) =>
       ({
-        standing: health.standingOf(id),
+        fitness: health.fitnessOf(id),
         caughtUp: peers.some((peer) => peer.id === id && peer.match >= 9),
       }) as MemberFacts,
     electionMs: TICKS * TICK_MS,
-    appendProbe: () => 10,
   });
   const tick = (times: number): void => {
     for (let i = 0; i < times; i++) {

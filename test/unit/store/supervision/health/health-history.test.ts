@@ -3,9 +3,9 @@
 import { expect, it } from 'vitest';
 import { CONDITION } from '../../../../../src/base/protocol/conditions.js';
 import type { PeerStatus } from '../../../../../src/store/raft/types.js';
-import type { GroupContext } from '../../../../../src/store/replica/group-context.js';
+import type { SupervisionContext } from '../../../../../src/store/supervision/context.js';
 import { GroupHealth } from '../../../../../src/store/supervision/health/group-health.js';
-import { StandingTimes } from '../../../../../src/store/supervision/health/health-history.js';
+import { HealthHistory } from '../../../../../src/store/supervision/health/health-history.js';
 
 function observingLeader() {
   let now = 0;
@@ -13,9 +13,9 @@ function observingLeader() {
     core: { term: 1, lastIndex: 5, id: 'a', membership: { voters: ['a', 'b', 'lost'] } },
     clock: { monotonic: () => now },
     links: { isUp: () => true },
-  } as unknown as GroupContext;
+  } as unknown as SupervisionContext;
   const health = new GroupHealth(context, () => 0);
-  const times = new StandingTimes(context, health);
+  const times = new HealthHistory(context, health);
   const peers = [
     { id: 'lost', alive: false, match: 1 },
     { id: 'spare', alive: true, admitted: true, state: 'replicate', match: 5 },

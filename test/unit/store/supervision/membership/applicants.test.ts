@@ -6,7 +6,7 @@ import { membershipOf } from '../../../../../src/store/raft/membership.js';
 import { initialRoster, retainMembers } from '../../../../../src/store/raft/roster.js';
 import {
   Applicants,
-  type ApplicantsParts,
+  type ApplicantsDeps,
 } from '../../../../../src/store/supervision/membership/applicants.js';
 
 const HELLO = {
@@ -46,10 +46,9 @@ function handleHello({
     nodeId: 'b',
     core: {
       leader,
-      tailFrom: () => [],
       membership: membershipOf(roster.members.length === 1 ? ['b'] : ['b', 'c'], [], roster),
     },
-    machine: { keyspace: { size: keys }, users: { all: ['default'] }, appliedIndex: 0 },
+    replica: { hasData: keys > 0 },
     members: { endpointOf: (id: string) => ({ id, host, port: 1 }) },
     administration: {
       run: async (words: readonly string[]) => {
@@ -59,7 +58,7 @@ function handleHello({
     },
     clock: { monotonic: () => 1e6 },
     logger: { info: () => {}, warn: () => {} },
-  } as unknown as ApplicantsParts);
+  } as unknown as ApplicantsDeps);
   const joins = applicants.refused({ ...HELLO, ...hello } as Hello) !== null;
   return { joins, ran: ran.join(), waiting: applicants.waiting.map(({ id }) => id).join() };
 }

@@ -4,7 +4,7 @@ import { expect, it } from 'vitest';
 import type { Admission } from '../../../../../src/store/raft/types.js';
 import {
   Formation,
-  type FormationParts,
+  type FormationDeps,
 } from '../../../../../src/store/supervision/membership/formation.js';
 
 /** Whether node a may elect a leader with b and c, of which these have greeted with `members`. */
@@ -24,7 +24,7 @@ function mayForm(
     without,
     peerCheck: { lastGreeting, unlistedWithData: new Set() },
     clock: { monotonic: () => 0 },
-  } as unknown as FormationParts);
+  } as unknown as FormationDeps);
   return core.mayBootstrap;
 }
 
@@ -56,7 +56,7 @@ it('logs promptly, and only once, that another member has data', () => {
     peerCheck: { lastGreeting: () => greeting, refusals: new Map(), unlistedWithData: new Set() },
     clock: { monotonic: () => now },
     logger: { warn: (event: string) => warnings.push(event.split(':')[0]!) },
-  } as unknown as FormationParts);
+  } as unknown as FormationDeps);
   for (; now < 5000; now += 10) formation.poll();
   greeting = { standing: 'admitted', clusterId: 'c', members: '' };
   for (; now < 6000; now += 10) formation.poll();
@@ -73,7 +73,7 @@ it('an invited node neither forms a cluster nor follows a second invitation, for
     known: [{ id: 'a', host: 'a', port: 1 }],
     peerCheck: { unlistedWithData: new Set() },
     clock: { monotonic: () => now },
-  } as unknown as FormationParts);
+  } as unknown as FormationDeps);
   expect([formation.invite('first'), core.mayBootstrap]).toEqual(['', false]);
   expect([formation.invite('second'), formation.invite('first')]).toEqual(['first', '']);
   now += 60_000;

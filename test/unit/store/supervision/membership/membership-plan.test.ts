@@ -4,7 +4,7 @@
 
 import { describe, expect, it } from 'vitest';
 import { FLOOR_LEVEL } from '../../../../../src/base/feature-levels.js';
-import { CONDITION, standingOf } from '../../../../../src/base/protocol/conditions.js';
+import { CONDITION, fitnessOf } from '../../../../../src/base/protocol/conditions.js';
 import { membershipOf } from '../../../../../src/store/raft/membership.js';
 import type { Membership, RosterMember } from '../../../../../src/store/raft/types.js';
 import type {
@@ -37,12 +37,12 @@ function membership(voters: string, learners = '', rows?: RosterMember[], remove
   return membershipOf([...voters], [...learners], roster);
 }
 
-const DOWN = standingOf(CONDITION.unreachable);
+const DOWN = fitnessOf(CONDITION.unreachable);
 
 /** All members are alive with the roster's UUIDs, except for `overrides`. */
 function factsFor(overrides: Readonly<Record<string, Partial<MemberFacts>>> = {}) {
   return (id: string): MemberFacts => {
-    const known = { seen: seenMember(id), standing: standingOf(0), caughtUp: true, reachedAt: '' };
+    const known = { seen: seenMember(id), fitness: fitnessOf(0), caughtUp: true, reachedAt: '' };
     return { ...known, knownAddress: `${id}:0`, ...overrides[id] };
   };
 }
@@ -51,7 +51,7 @@ const plan = (of: Membership, overrides = {}) => planChange(of, factsFor(overrid
 
 describe('the first roster', () => {
   it('has all members, with the UUIDs of those that were seen', () => {
-    const facts = factsFor({ b: { seen: null, standing: DOWN } });
+    const facts = factsFor({ b: { seen: null, fitness: DOWN } });
     expect(firstRoster(membershipOf(['a', 'b'], []), facts, 'C')).toEqual({
       clusterId: 'C',
       members: [rosterMember('a'), { ...rosterMember('b', ''), key: '', address: 'b:0' }],
@@ -91,7 +91,7 @@ describe('a leader', () => {
   });
 
   it('does not replace the key of a disconnected member with the one from its outdated greeting', () => {
-    const changed = { b: { seen: seenMember('b', 'b-1', { key: 'old' }), standing: DOWN } };
+    const changed = { b: { seen: seenMember('b', 'b-1', { key: 'old' }), fitness: DOWN } };
     expect(plan(membership('abc'), changed)).toBeNull();
   });
 
@@ -117,7 +117,7 @@ describe('a leader', () => {
     expect(plan(membership('abc'), { b: elsewhere })).toBeNull();
   });
 
-  const withLostDisk = { seen: seenMember('c', 'c-2', { admitted: false }), standing: DOWN };
+  const withLostDisk = { seen: seenMember('c', 'c-2', { admitted: false }), fitness: DOWN };
 
   it('adds a member that lost its disk again as a learner, and removes its old UUID', () => {
     expect(plan(membership('abc'), { c: withLostDisk })).toMatchObject({
@@ -143,7 +143,7 @@ describe('a leader', () => {
     [
       'the old instance is still running',
       membership('abc'),
-      { c: { ...withLostDisk, standing: standingOf(0) } },
+      { c: { ...withLostDisk, fitness: fitnessOf(0) } },
     ],
     [
       'it does not run any more',
@@ -156,7 +156,7 @@ describe('a leader', () => {
       { c: { ...withLostDisk, seen: seenMember('c', 'c-2') } },
     ],
     ['its UUID was removed', membership('abc', '', undefined, ['c-2']), { c: withLostDisk }],
-    ['the others have no majority', membership('abc'), { c: withLostDisk, b: { standing: DOWN } }],
+    ['the others have no majority', membership('abc'), { c: withLostDisk, b: { fitness: DOWN } }],
   ])('does not readmit a member with a new disk if %s', (_, of, differ) => {
     expect(plan(of, differ)).toBeNull();
   });
@@ -176,13 +176,13 @@ describe('a leader', () => {
   it('raises the feature level without a member that has never connected', () => {
     const of = membership('ab', '', [rosterMember('a'), rosterMember('b', '')]);
     const a = { seen: seenMember('a', 'a-1', { level: 12 }) };
-    expect(plan(of, { a, b: { seen: null, standing: DOWN } })?.roster.level).toBe(12);
+    expect(plan(of, { a, b: { seen: null, fitness: DOWN } })?.roster.level).toBe(12);
   });
 
   it('raises older data to the floor first, without waiting for absent members', () => {
     const current = membership('abc', 'd');
     const of = { ...current, roster: { ...current.roster, level: 3 } };
-    expect(plan(of, { c: { seen: null, standing: DOWN } })).toMatchObject({
+    expect(plan(of, { c: { seen: null, fitness: DOWN } })).toMatchObject({
       learners: ['d'],
       roster: { level: FLOOR_LEVEL },
     });
@@ -194,8 +194,8 @@ describe('a leader', () => {
 
   it.each<[string, Partial<MemberFacts>, boolean]>([
     ['is behind', { caughtUp: false }, true],
-    ['has a stalled disk', { standing: standingOf(CONDITION['disk-stalled']) }, true],
-    ['is silent', { standing: DOWN }, true],
+    ['has a stalled disk', { fitness: fitnessOf(CONDITION['disk-stalled']) }, true],
+    ['is silent', { fitness: DOWN }, true],
     ['is a permanent learner', {}, false],
   ])('does not promote a learner that %s', (_, differ, promote) => {
     const of = membership('a', 'b', [rosterMember('a'), rosterMember('b', 'b-1', promote)]);

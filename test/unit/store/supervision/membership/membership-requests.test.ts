@@ -1,7 +1,7 @@
 // An operator's request either becomes a membership change or is refused with advice.
 
 import { describe, expect, it } from 'vitest';
-import { CONDITION, standingOf } from '../../../../../src/base/protocol/conditions.js';
+import { CONDITION, fitnessOf } from '../../../../../src/base/protocol/conditions.js';
 import { membershipOf } from '../../../../../src/store/raft/membership.js';
 import type { Membership, RosterMember } from '../../../../../src/store/raft/types.js';
 import type { MemberFacts } from '../../../../../src/store/supervision/membership/member-facts.js';
@@ -38,7 +38,7 @@ function group(voters: string, learners = '', staysLearner = false): Membership 
 function healthyExcept(down = '', behind = '') {
   return (id: string): MemberFacts => ({
     seen: null,
-    standing: standingOf(down.includes(id) ? CONDITION.unreachable : 0),
+    fitness: fitnessOf(down.includes(id) ? CONDITION.unreachable : 0),
     caughtUp: !behind.includes(id),
     reachedAt: '',
     knownAddress: '',

@@ -1,11 +1,11 @@
 // Administrative operations on the node itself.
 
 import { expect, test } from 'vitest';
-import { OwnOperations } from '../../../../../src/store/supervision/membership/node-operations.js';
+import { NodeOperations } from '../../../../../src/store/supervision/membership/node-operations.js';
 
 test('refuses a key rotation while another one writes the key file', async () => {
   let writes = 0;
-  const operations = new OwnOperations({
+  const operations = new NodeOperations({
     nodeId: 'a',
     net: { key: 'old' },
     core: { committedMembership: { roster: { members: [{ id: 'a', key: 'old' }] } } },

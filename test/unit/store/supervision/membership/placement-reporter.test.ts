@@ -2,8 +2,8 @@
 
 import { expect, it } from 'vitest';
 import {
-  OwnPlacement,
-  type OwnPlacementParts,
+  PlacementReporter,
+  type PlacementReporterDeps,
 } from '../../../../../src/store/supervision/membership/placement-reporter.js';
 
 it.each([
@@ -16,15 +16,15 @@ it.each([
   const events: string[] = [];
   const roster = { replication: 3, members: [{ id: 'a', promote: true }, { id: 'b' }] };
   let now = 0;
-  const placement = new OwnPlacement({
+  const placement = new PlacementReporter({
     nodeId: 'a',
     profile,
     core: { leader: 'b', membership: { voters: ['a', 'b'], roster } },
     clock: { monotonic: () => now },
-    health: { standingOf: () => ({ inSync: true }) },
+    health: { fitnessOf: () => ({ inSync: true }) },
     logger: { warn: (message: string) => events.push(message.split(':')[0]!) },
     askLeader: (words: string[]) => new Promise(() => events.push(words.join(' '))),
-  } as unknown as OwnPlacementParts);
+  } as unknown as PlacementReporterDeps);
   for (; now < 5000; now += 50) placement.poll();
   expect(events).toEqual(expected);
 });

@@ -8,7 +8,7 @@ import { NO_ROSTER } from '../../../../../src/store/raft/roster.js';
 import type { Roster } from '../../../../../src/store/raft/types.js';
 import {
   Recovery,
-  type RecoveryParts,
+  type RecoveryDeps,
 } from '../../../../../src/store/supervision/membership/recovery.js';
 import type { SurvivorReport } from '../../../../../src/store/supervision/membership/recovery-plan.js';
 
@@ -28,7 +28,7 @@ async function recover(situation: Situation): Promise<{ text: string; rosters: R
   const { level = FLOOR_LEVEL, leaderAt, linkedMs = 0, isStopping, report } = situation;
   let now = 0;
   const rosters: Roster[] = [];
-  const parts = {
+  const deps = {
     nodeId: 'replica',
     clock: {
       monotonic: () => now,
@@ -43,14 +43,9 @@ async function recover(situation: Situation): Promise<{ text: string; rosters: R
       },
       lastIndex: 9,
       membership: membershipOf(['voter'], ['replica'], { ...NO_ROSTER, level }),
-      tailFrom: () => [],
       recover: (_: unknown, roster: Roster) => rosters.push(roster) > 0,
     },
-    machine: {
-      appliedIndex: 10,
-      time: Date.UTC(2026, 0, 1),
-    },
-    time: { now: () => Date.UTC(2026, 0, 2) },
+    replica: { appliedIndex: 10, lastEntry: { time: Date.UTC(2026, 0, 1), ageMs: 86_400_000 } },
     members: { stopping: new Set(isStopping ? ['voter'] : []) },
     links: { isUp: () => now < linkedMs, recheck: () => {} },
     capacities: {},
@@ -59,10 +54,10 @@ async function recover(situation: Situation): Promise<{ text: string; rosters: R
     newUuid: () => 'timeline',
     logger: silentLogger,
     schedule: () => {},
-  } as unknown as RecoveryParts;
+  } as unknown as RecoveryDeps;
   const askMember = async () =>
     report ? { id: 1, outcome: 'done' as const, text: JSON.stringify(report) } : null;
-  const { text } = await new Recovery(parts, { askMember }).run(['replica']);
+  const { text } = await new Recovery(deps, { askMember }).run(['replica']);
   return { text, rosters };
 }
 

@@ -8,7 +8,7 @@ import { membershipOf } from '../../../../../src/store/raft/membership.js';
 import type { Membership } from '../../../../../src/store/raft/types.js';
 import {
   Administration,
-  type AdministrationParts,
+  type AdministrationDeps,
 } from '../../../../../src/store/supervision/membership/administration.js';
 
 const rosterMember = (id: string) => {
@@ -38,7 +38,7 @@ function nodeA() {
       return { cancel: () => {} };
     },
   } as unknown as Clock;
-  const parts = {
+  const deps = {
     nodeId: 'a',
     config: {},
     clock,
@@ -59,8 +59,8 @@ function nodeA() {
     reset: () => {
       state.resets++;
     },
-  } as unknown as AdministrationParts;
-  const administration = new Administration(parts);
+  } as unknown as AdministrationDeps;
+  const administration = new Administration(deps);
   return { state, later, reset: () => administration.run(['reset', 'a']) };
 }
 

@@ -2,7 +2,7 @@
 
 import { describe, expect, it } from 'vitest';
 import { FLOOR_LEVEL } from '../../../../../src/base/feature-levels.js';
-import { standingOf } from '../../../../../src/base/protocol/conditions.js';
+import { fitnessOf } from '../../../../../src/base/protocol/conditions.js';
 import { membershipOf } from '../../../../../src/store/raft/membership.js';
 import { rosterFrom } from '../../../../../src/store/raft/membership-json.js';
 import { wantedRole } from '../../../../../src/store/raft/placement.js';
@@ -40,7 +40,7 @@ function healthy(id: string, replication = 0): MemberFacts {
   const seen = { ...node(id, replication), admitted: true, fresh: true, level: FLOOR_LEVEL };
   return {
     seen,
-    standing: standingOf(0),
+    fitness: fitnessOf(0),
     caughtUp: true,
     healthyMs: 5000,
     reachedAt: '',
