@@ -98,6 +98,20 @@ describe('imports', () => {
     expect(violations).toEqual([]);
   });
 
+  it('of mail/ occur only in mail/, deploy/, testing/ and programs/, even for types', () => {
+    const others = src.filter(({ path }) => !/^src\/(?:mail|deploy|testing|programs)\//.test(path));
+    const isMail = (specifier: string, source: Source): boolean =>
+      targetOf(specifier, source).startsWith('src/mail/');
+    expect(importViolations(others, isMail)).toEqual([]);
+  });
+
+  it('of a client library occur in store/ only for joining a cluster', () => {
+    const store = src.filter(({ path }) => /^src\/store\/(?!discovery\/)/.test(path));
+    const isLibrary = (specifier: string, source: Source): boolean =>
+      targetOf(specifier, source).startsWith('src/client/');
+    expect(importViolations(store, isLibrary)).toEqual([]);
+  });
+
   it('have no cycles', () => {
     expect(cyclesIn(src)).toEqual([]);
   });
