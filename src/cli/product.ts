@@ -18,7 +18,7 @@ export interface CliProduct {
   openMerger(call: CliCall, cluster: LiveCluster): Promise<KeyMerger>;
 }
 
-/** `restore --match` copies no key in a product's namespace. The product may merge some of them. */
+/** `restore --match` skips the keys in a product's namespace, which the product may merge. */
 export interface KeyMerger {
   accepts(key: string): boolean;
   /**

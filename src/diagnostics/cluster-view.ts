@@ -19,7 +19,7 @@ export interface MemberView {
   readonly isConnected: boolean;
   /** The member is connected, but its replies do not arrive. */
   readonly isUnresponsive?: boolean;
-  /** The member's conditions as its peers know them. `memberFitness` has the whole picture. */
+  /** The member's conditions as its peers know them. Checks should use `memberFitness`. */
   readonly conditions?: readonly string[] | undefined;
   /** True if the member was shut down deliberately, for example for maintenance. */
   readonly isStopped: boolean;

@@ -19,7 +19,7 @@ const LINK_FAULTS: readonly Detachment[] = ['partitioned', 'unresponsive'];
 
 export interface MemberAccess {
   readonly clock: Clock;
-  /** Connects to the member before it calls `work`, so that a reply's time bounds a clock offset. */
+  /** Connects before it calls `work`, so that connecting does not distort the clock offset. */
   readonly visit: <T>(member: MemberView, work: (ask: Ask) => Promise<T>) => Promise<T>;
   /** The sections of INFO, which must include `raft`. By default, those of a plain INFO. */
   readonly sections?: readonly string[];

@@ -2,7 +2,8 @@
 // messages under `<ns>{q}:`, and their large bodies under `<ns>{bodies}:`. Whatever a script changes
 // together with a message has the prefix of the messages too, so that it is on the same shard.
 //
-// The store keeps their jobs on disk, and recognizes them by their hash tags (base/protocol/mail-on-disk.ts).
+// The store keeps their jobs on disk, and recognizes them by their hash tags
+// (base/protocol/mail-on-disk.ts).
 
 import { BODY_QUEUE, MESSAGE_QUEUE } from '../base/protocol/mail-on-disk.js';
 import { QueueKeys } from '../client/jobs/keys.js';

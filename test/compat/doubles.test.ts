@@ -1,5 +1,5 @@
-// Doubles are printed with the same digits as by Redis 7.2 (base/text/grisu.ts), for all magnitudes and
-// lengths.
+// Doubles are printed with the same digits as by Redis 7.2 (base/text/grisu.ts), for all magnitudes
+// and lengths.
 
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { formatDouble } from '../../src/base/text/numbers.js';

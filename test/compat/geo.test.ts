@@ -78,7 +78,8 @@ describe.skipIf(!HAS_REDIS)('geo commands against redis-server', () => {
     command('georadius', key, coordinates, length, unit, 'store', key),
     command('georadius_ro', key, coordinates, length, unit, options),
     command('georadiusbymember', key, member, length, unit, options),
-    // Distances that STOREDIST stores can differ in the last digit: see store/commands/geo/trigonometry.ts.
+    // Distances that STOREDIST stores can differ in the last digit: see
+    // store/commands/geo/trigonometry.ts.
     command('georadiusbymember', key, member, length, unit, 'store', key),
     command('georadiusbymember_ro', key, member, length, unit, 'withdist', 'desc'),
   ];

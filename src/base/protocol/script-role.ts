@@ -3,7 +3,8 @@
 // Redis refuses unknown flags. scripts/embed-lua.mjs moves the line there from the script's header.
 //
 // A draining script must also run when memory is full, for which every store goes by its first
-// write (client/jobs/lua/allow-oom.lua). test/unit/base/protocol/queue-rules.test.ts checks that both agree.
+// write (client/jobs/lua/allow-oom.lua). test/unit/base/protocol/queue-rules.test.ts checks that
+// both agree.
 
 export type ScriptRole = 'adds' | 'drains';
 

@@ -32,7 +32,7 @@ export interface NodeCredentials {
 /** A command name and its arguments. */
 export type CommandWords = readonly (string | number | Buffer)[];
 
-/** Longer than any administrative command takes (store/supervision/membership/administration.ts). */
+/** Longer than any administrative command takes (store/supervision/membership/). */
 const SILENCE_MS_MAX = 40_000;
 const SILENCE_CHECK_MS = 2_000;
 /** A socket does not report the progress of one large write, which gets time for 64 kbit/s. */

@@ -1,5 +1,5 @@
-// What earlier versions of `deploy` have left on a host. deploy/init/migration.ts covers the deployment
-// directory.
+// What earlier versions of `deploy` have left on a host. deploy/init/migration.ts covers the
+// deployment directory.
 
 import { rmdirSync, rmSync } from 'node:fs';
 import { directivesOf, directiveValues, SHARED_DROP_INS } from '../files/units.js';

@@ -1,5 +1,6 @@
-// The key rules: the properties that keys have by their prefix (base/protocol/key-declarations.ts). Operators
-// set theirs with the settings cache-prefixes and kept-prefixes, and libraries declare their keys.
+// The key rules: the properties that keys have by their prefix (base/protocol/key-declarations.ts).
+// Operators set theirs with the settings cache-prefixes and kept-prefixes, and libraries declare
+// their keys.
 //
 // The declarations are stored among the cluster settings, under a name that no setting has.
 // Snapshots, backups and other shards therefore carry the whole table.

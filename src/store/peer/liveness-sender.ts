@@ -1,6 +1,6 @@
-// Controls the liveness thread (store/platform/members/liveness.ts), which sends liveness messages while the main
-// thread is busy. The leader sends them to all members, and a follower to the leader. The thread
-// starts once the node has a peer.
+// Controls the liveness thread (store/platform/members/liveness.ts), which sends liveness messages
+// while the main thread is busy. The leader sends them to all members, and a follower to the
+// leader. The thread starts once the node has a peer.
 
 import type { LivenessThread } from '../platform/members/liveness.js';
 import type { Dialer, PeerAddress } from './dialer.js';

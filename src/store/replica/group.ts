@@ -71,7 +71,7 @@ export interface PeerInfo extends Pick<MemberProfile, 'httpUrl' | 'program' | 't
   readonly connected: boolean;
   /** Connected, but the leader gets no replies. */
   readonly unresponsive?: boolean;
-  /** Read them with `listedFitness`. */
+  /** The member's conditions; `listedFitness` interprets them. */
   readonly conditions?: readonly MemberCondition[];
   /** True if clients should not be sent to the member, even if it is connected. */
   readonly withdrawn?: boolean;

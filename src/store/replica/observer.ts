@@ -1,5 +1,5 @@
-// What the data path tells its supervisor, and the two verdicts that it takes from it. The
-// supervisor acts through node.ts.
+// The events that the data path reports to its supervisor, and the two flags that it reads from the
+// supervisor. The supervisor acts through node.ts.
 
 export interface ReplicaObserver {
   /** This node is removed or fenced, so it does not campaign. */

@@ -56,7 +56,7 @@ export class ValueMaintenance {
     return this.#deps.file.bytes;
   }
 
-  /** Recovery waits while `loader` has another member's snapshot on its way. */
+  /** Recovery waits while `loader` is receiving or loading another member's snapshot. */
   poll(loader: Pick<SnapshotLoader, 'isBusy'>): void {
     this.#trackFailures();
     this.#trackDropped(loader);

@@ -119,7 +119,7 @@ export class ReadMode {
     this.isLocal = readLevel === 'local';
   }
 
-  /** READONLY, or READWRITE with null. */
+  /** READONLY passes the shard's current state, and READWRITE passes null. */
   choose(shard: ShardAtReadOnly | null): void {
     this.isLocal = shard !== null;
     this.shardAtReadOnly = shard;
@@ -145,7 +145,7 @@ export class ReplyMode {
     this.protocol = version;
   }
 
-  /** `skip` does not end `off`. */
+  /** As in Redis, `skip` has no effect while replies are off. */
   turn(mode: 'on' | 'off' | 'skip'): void {
     if (mode !== 'skip' || this.sending === 'on') this.sending = mode;
   }

@@ -1,5 +1,5 @@
-// The state shared by all client connections, implemented by connection/resp-server.ts. Commands and
-// features see only this interface, so they do not depend on connection/.
+// The state shared by all client connections, implemented by connection/resp-server.ts. Commands
+// and features see only this interface, so they do not depend on connection/.
 
 import type { Clock } from '../../platform/time/clock.js';
 import type { Catalogue } from '../commands/catalogue.js';

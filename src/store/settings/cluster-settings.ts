@@ -1,5 +1,6 @@
 // Cluster-wide settings, which affect the result of applying an entry. CONFIG SET changes them
-// through the log, and so does an edit of a member's configuration (server/configuration/configured-settings.ts).
+// through the log, and so does an edit of a member's configuration
+// (server/configuration/configured-settings.ts).
 
 import { BASE_LEVEL } from '../../base/feature-levels.js';
 import { parseJson } from '../../base/text/json.js';

@@ -85,7 +85,7 @@ function scopeOf(command: Command): CommandScope {
   return command.changesCommon ? 'cluster' : 'shard';
 }
 
-/** True if a user of Redis 7.2 knows the command, and the tests confirm that it behaves the same. */
+/** True if Redis 7.2 has the command, and the tests confirm that it behaves the same. */
 function isStandard({ name, since, summary, differs }: Command): boolean {
   const isKnown = Number.parseFloat(since) <= 7.2;
   return isKnown && compared.has(name) && differs === '' && !summary.startsWith('Always fails');

@@ -53,7 +53,7 @@ function optionListOf(text: string): string[] {
   return OPTIONS.exec(text)?.[0].match(/^ {2}-.*\n(?: {3,}.*\n)*/gm) ?? [];
 }
 
-/** A command's usage, then its indented help. Options that it shares with `earlier` are only named. */
+/** A command's usage and its indented help. Options shared with `earlier` are only named. */
 function entryOf(help: CommandHelp, earlier: readonly CommandHelp[]): string {
   const options = optionListOf(help.text);
   const sharedWith = ({ text }: CommandHelp) =>

@@ -1,7 +1,7 @@
 // One simulated host: its disk, its key-value store, the faults of its clock, and the processes
-// that run on it one after another. Each process is a whole node (src/programs/atlasd/node.ts) on a platform
-// of its own. Once a process has ended, its code has no effect, even if it still runs in that
-// event.
+// that run on it one after another. Each process is a whole node (src/programs/atlasd/node.ts) on a
+// platform of its own. Once a process has ended, its code has no effect, even if it still runs in
+// that event.
 
 import type { LogFields, LogOutput } from '../../../src/observe/logger.js';
 import { readLuaBinary } from '../../../src/platform/lua-binary.js';
@@ -39,7 +39,7 @@ export const CORRUPT_KEY = 'corrupt';
 /** Thrown where a real process would exit. */
 export class ProcessEnded {}
 
-/** The liveness thread (store/platform/members/liveness.ts), which runs even while the main thread is busy. */
+/** The liveness thread, which runs even while the main thread is busy. */
 class LivenessThread implements Actor {
   readonly backlog: SimEvent[] = [];
   paused = false;

@@ -110,7 +110,7 @@ export function startCore(deps: CoreDeps): RaftCore<LoggedRecord> {
   );
 }
 
-/** Settings above the first entry's level are written later (server/configuration/configured-settings.ts). */
+/** Settings above the first entry's level are written later (server/configuration/). */
 function firstSettings(config: Config, membership: Membership | null): string[] {
   const level = membership?.roster.level ?? BASE_LEVEL;
   return givenClusterSettings(config)

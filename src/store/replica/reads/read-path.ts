@@ -51,7 +51,7 @@ export class ReadPath {
     if (this.leaseReads) this.#deps.core.advance(this.#deps.clock.monotonic());
   }
 
-  /** Requests a read index for the waiting reads. False if there are none, or they wait for more. */
+  /** Requests a read index. Returns false if no read waits, or if the batch is still filling. */
   requestIndex(now: number): boolean {
     const reads = this.#reads;
     if (!this.#deps.pacing.sendsReads(reads.waiting, reads.inFlight, now)) return false;

@@ -1,6 +1,6 @@
-// HELLO 2 CHALLENGE: proves the discovery secret to a client (platform/crypto/discovery-proof.ts). It is
-// an option of HELLO because a new command would need a feature level, which a node does not know
-// while it is loading or has no leader.
+// HELLO 2 CHALLENGE: proves the discovery secret to a client (platform/crypto/discovery-proof.ts).
+// It is an option of HELLO because a new command would need a feature level, which a node does not
+// know while it is loading or has no leader.
 
 import { REPLY_PHRASES } from '../../../base/protocol/error-replies.js';
 import { answerChallenge } from '../../../platform/crypto/discovery-proof.js';

@@ -1,5 +1,5 @@
-// The conditions of all members (base/protocol/conditions.ts), as this node knows them. Each member reports
-// its own conditions to the others, which add what they observe on their links.
+// The conditions of all members (base/protocol/conditions.ts), as this node knows them. Each member
+// reports its own conditions to the others, which add what they observe on their links.
 
 import {
   CONDITION,

@@ -10,9 +10,9 @@
 // - A ReadTicket requested after the read arrived has been confirmed.
 // - A write from the same pass is about to be applied, which acts as a read barrier.
 //
-// Short reads at the front also run speculatively while their ticket is pending (replica/reads/reads.ts).
-// Those replies are used only if the group confirms them and no slot was answered meanwhile, so a
-// client never sees the state go backwards.
+// Short reads at the front also run speculatively while their ticket is pending
+// (replica/reads/reads.ts). Those replies are used only if the group confirms them and no slot was
+// answered meanwhile, so a client never sees the state go backwards.
 
 import { assert } from '../../../../base/assert.js';
 import { RingBuffer } from '../../../../base/collections/ring-buffer.js';
