@@ -63,6 +63,7 @@ function project(
       name,
       include: selected.map((file) => `test/${file}`),
       retry,
+      setupFiles: ['test/harness/property-seed.ts'],
       // A new process for each file would take longer than most of the files.
       isolate,
       server: { deps: { external: [COMPILED_MODULES] } },

@@ -3,6 +3,11 @@
 /** 1 in `npm test`, more in `npm run tool -- long`. */
 export const SCALE = Number(process.env.HELIOS_TEST_SCALE ?? 1);
 
+/** The seed of fuzz and property tests. It is fixed, except in a long run. */
+export const FUZZ_SEED = Number(
+  process.env.HELIOS_FUZZ_SEED ?? (SCALE === 1 ? 1 : Date.now() % 2 ** 31),
+);
+
 /** `npm test` and `test:quick` run a sample of costly cases. CI and direct Vitest calls run all. */
 export const IS_SAMPLING = ['quick', 'standard'].includes(process.env.HELIOS_TEST_TIER ?? '');
 const SAMPLING_STEP = IS_SAMPLING ? 5 : 1;

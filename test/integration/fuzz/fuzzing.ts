@@ -1,7 +1,7 @@
 // Shared fuzzing support: seeded randomness, byte corruption and run duration. The seed is printed,
 // and can be set with HELIOS_FUZZ_SEED.
 
-import { SCALE } from '../../harness/scale.js';
+import { FUZZ_SEED, SCALE } from '../../harness/scale.js';
 
 /** Duration of each fuzz loop in ms. `npm run tool -- long` raises it to SCALE seconds. */
 const REPEAT_MS = SCALE === 1 ? 200 : 1000 * SCALE;
@@ -22,7 +22,7 @@ export class RandomSource {
   #state: number;
 
   /** Prints the seed. */
-  constructor(name: string, seed = Number(process.env.HELIOS_FUZZ_SEED ?? Date.now() % 2 ** 31)) {
+  constructor(name: string, seed = FUZZ_SEED) {
     this.seed = seed;
     this.#state = seed >>> 0;
     process.stderr.write(`${name}: HELIOS_FUZZ_SEED=${seed}\n`);

@@ -7,6 +7,7 @@ import { join } from 'node:path';
 import * as fc from 'fast-check';
 import { afterAll, describe, expect, it } from 'vitest';
 import { stringify } from 'yaml';
+import { FLOOR_LEVEL } from '../../../src/base/feature-levels.js';
 import { parseDuration } from '../../../src/config/duration.js';
 import { envNameOf, flagOf, type Setting } from '../../../src/config/setting.js';
 import { infoText } from '../../../src/config/show.js';
@@ -44,7 +45,8 @@ const GENERATORS_BY_KIND: Readonly<Record<string, fc.Arbitrary<string>>> = {
   ),
   path: line,
   password: line,
-  number: fc.integer({ min: 10, max: 1000 }).map(String),
+  // Every numeric setting accepts these, including the cap on the feature level.
+  number: fc.integer({ min: FLOOR_LEVEL, max: 1000 }).map(String),
   size: fc.constantFrom('1048576', '1mb', '2M', '300mb', '1234567'),
   duration: fc.constantFrom('1s', '1.5s', '1500ms', '0h1m0s', '10000000us', '59s999ms'),
   '[host]:port': listen,

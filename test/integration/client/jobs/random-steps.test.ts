@@ -6,16 +6,15 @@ import type { Lease } from '../../../../src/client/jobs/job.js';
 import { JobQueue } from '../../../../src/client/jobs/queue.js';
 import { ONLY_IN } from '../../../../src/client/jobs/queue-admin.js';
 import { Rng } from '../../../../src/store/base/rng.js';
-import { SCALE, sampleOf } from '../../../harness/scale.js';
+import { FUZZ_SEED, SCALE, sampleOf } from '../../../harness/scale.js';
 import { Model } from './model.js';
 import { SERVERS, type TestServer } from './test-store.js';
 
 const STEPS = 700 * SCALE;
-const SEED = Number(process.env.HELIOS_FUZZ_SEED ?? Date.now() % 2 ** 31);
 const HOUR = 3_600_000;
 
 class Trial {
-  readonly #rng = new Rng(SEED);
+  readonly #rng = new Rng(FUZZ_SEED);
   readonly #server: TestServer;
   readonly #model = new Model(3);
   /** Each worker with the leases that it knows of. */
@@ -231,7 +230,7 @@ describe.each(sampleOf(SERVERS))('random queue operations on %s', (_, start) => 
   });
   afterAll(() => server.close());
 
-  it(`give the same results as the reference model (HELIOS_FUZZ_SEED=${SEED})`, async () => {
+  it(`give the same results as the reference model (HELIOS_FUZZ_SEED=${FUZZ_SEED})`, async () => {
     await new Trial(server).run();
   });
 });
