@@ -107,14 +107,24 @@ it('deletes all data of the login, and none of another', async () => {
   expect(await keysMentioning('bankbank')).toEqual(expect.arrayContaining(kept));
 }, 60_000);
 
-it('deletes all data of the login in a store that stays full', async () => {
+it('deletes all data of the login in a full store, for good', async () => {
   await setUpLogin('fullfull');
   await redis.config('SET', 'maxmemory-policy', 'noeviction', 'maxmemory', '1');
   onTestFinished(async () => void (await redis.config('SET', 'maxmemory', '0')));
   await expect(redis.set('probe', '1')).rejects.toThrow(/^OOM/);
+  const { figures } = rig.nodes[0]!.service.queue;
+  figures.logins.note({ user: 'fullfull', receivedAt: Date.now(), isOwn: true }, 'deferred', 1);
   const result = await smtp('logins', 'remove', 'fullfull', '--purge');
   expect(result).toMatchObject({ code: 0, error: '' });
+  // A count that the node had kept back would return now.
+  await redis.config('SET', 'maxmemory', '0');
+  await figures.save();
   expect(await keysMentioning('fullfull')).toEqual(['helios:mail:{cluster}:lists:sealed']);
+}, 60_000);
+
+it('says that nothing is left when a purge is repeated', async () => {
+  const error = expect.stringContaining('nothing is left of a login shopshop');
+  expect(await smtp('logins', 'remove', 'shopshop', '--purge')).toMatchObject({ code: 1, error });
 }, 60_000);
 
 it.each([

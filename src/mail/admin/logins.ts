@@ -211,8 +211,7 @@ export async function removeAndPurgeLogin(
   requirePurgeable(access, name);
   const wasStored = await removeRecord(access, 'login', foldCase(name));
   const purged = await purgeLogin(access, foldCase(name));
-  if (wasStored || Object.values(purged).some((count) => count > 0)) return purged;
-  throw noSuchRecord('login', name);
+  return wasStored ? purged : requireSomePurged(purged, name);
 }
 
 /** Refuses a login that exists: its name is mistyped, or belongs to a new customer by now. */
@@ -221,7 +220,11 @@ export async function purgeRemovedLogin(access: SealedAccess, name: string): Pro
   const summaries = new ListSummaries(access.store, access.namespace);
   const [login] = await summaries.loginsNamed([foldCase(name)]);
   if (login) throw new RefusedChangeError('conflict', `the login ${name} exists; remove it first`);
-  const purged = await purgeLogin(access, foldCase(name));
+  return requireSomePurged(await purgeLogin(access, foldCase(name)), name);
+}
+
+/** A mistyped name must not look like a successful purge. */
+function requireSomePurged(purged: PurgedLogin, name: string): PurgedLogin {
   if (Object.values(purged).some((count) => count > 0)) return purged;
   throw new RefusedChangeError('missing', `nothing is left of a login ${name}; check its spelling`);
 }

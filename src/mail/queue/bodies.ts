@@ -163,6 +163,15 @@ export class BodyStore {
     await this.#queue.admin.remove(bodies.filter((_, at) => !needed[at]).map(({ id }) => id));
   }
 
+  /** Call after delivery jobs were deleted. Deletes the bodies that no other job needs. */
+  async releaseDeleted(jobs: readonly string[]): Promise<void> {
+    await this.releaseUnused([...jobs, ...jobs.map(messageIdOf)]);
+    // A deferral leaves a part without a record if the store becomes full before keep().
+    const records = await loadStates(this.#store, this.#keys, jobs);
+    const keys = jobs.filter((_, at) => records[at] === null).map((id) => this.keyOf(id));
+    if (keys.length > 0) await this.#store.command('unlink', ...keys);
+  }
+
   /** Deletes the body of a refused message, unless some of its jobs were added. */
   async rollBack(id: string, parts: number): Promise<void> {
     const [kept] = await loadStates(this.#store, this.#keys, [id]);

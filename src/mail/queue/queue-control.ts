@@ -19,7 +19,7 @@ import { MailHistory } from '../history/reader.js';
 import type { WaitingEntry } from '../history/timeline.js';
 import { headerOf } from '../message/message-head.js';
 import { MESSAGE_QUEUE } from '../queue-layout.js';
-import { BodyStore, messageIdOf, PartMissingError } from './bodies.js';
+import { BodyStore, PartMissingError } from './bodies.js';
 import { type CountedDomains, QueueCensus } from './census.js';
 import { destinationOfGroup } from './destination-names.js';
 import { readOverview } from './destination-overview.js';
@@ -385,7 +385,7 @@ export class QueueControl {
   ): Promise<boolean[]> {
     const removed = await this.#changeAndRecord(how, ids, states);
     const jobs = ids.filter((_, at) => removed[at]);
-    await this.#bodies.releaseUnused([...jobs, ...jobs.map(messageIdOf)]);
+    await this.#bodies.releaseDeleted(jobs);
     await this.#kept.delete(jobs);
     await this.#removals.add(jobs);
     if (jobs.length > 0) await this.#census.noteDeletion();

@@ -476,15 +476,19 @@ export class MailQueue {
     const change = { data: { ...job, payload }, ...this.#bounceFollowUp(failed) };
     const lease = this.#withEvents(job, withBounceEvents(events, failed.bounce));
     const timing = delayMs === 'hold' ? { held: true } : { delayMs };
-    return (await this.jobs.nack(lease, { reason, ...timing, ...change })) !== 'lost';
+    const isOurs = (await this.jobs.nack(lease, { reason, ...timing, ...change })) !== 'lost';
+    // An operator may have deleted the job before its body was detached.
+    if (!isOurs && payload.large !== stored.large)
+      await this.#owedBodies.releaseUnused([job.id]).catch(() => {});
+    return isOurs;
   }
 
   /**
    * Moves an inline body out of the payload, which every deferral rewrites. The result has the form
    * of a large message, so the queue has only two stored forms.
    *
-   * The job keeps its inline copy until the nack, so a crash loses nothing. The new copy is never
-   * deleted on failure, since the job's next owner may rely on it. purge() collects it if unused.
+   * The job keeps its inline copy until the nack, so a crash loses nothing. The new copy stays as
+   * long as the job exists, since the job's next owner may rely on it.
    */
   async #detachBody(job: Job): Promise<MailPayload> {
     const content = job.payload as MailPayload;

@@ -104,6 +104,11 @@ async function deferAll(): Promise<string[]> {
   return bodies;
 }
 
+async function expireLeases(): Promise<void> {
+  const leases = `${NAMESPACE}{q}:leased`;
+  for (const lease of await redis.zrange(leases, '0', '-1')) await redis.zadd(leases, 0, lease);
+}
+
 /** Forwards to the store until a request contains `marker`, and drops that and all later ones. */
 async function startProxyThatCutsAt(
   marker: string,
@@ -141,9 +146,8 @@ test.skipIf(IS_CLUSTER).each([
   await endProcess(victim, 'SIGKILL');
   expect(await bodyParts()).toHaveLength(parts);
 
-  // Expire the lease instead of waiting for it. The next node defers again before it delivers.
-  const leases = `${NAMESPACE}{q}:leased`;
-  for (const lease of await redis.zrange(leases, '0', '-1')) await redis.zadd(leases, 0, lease);
+  // The next node defers again before it delivers.
+  await expireLeases();
   deferralsLeft = 1;
   const successor = await startNode(nodeOptions('successor', '{ retry_schedule: "1ms,..." }'));
   onTestFinished(() => successor.stop());
@@ -180,6 +184,27 @@ test('deleting a deferred job frees its own body only', async () => {
   await control().change('delete', [`${id}.2`]);
   expect(await bodyParts()).toEqual([`${NAMESPACE}{bodies}:job:${id}:0`]);
   expect((await control().show(id))?.header).toContain('Subject: large');
+});
+
+test('deleting a job frees a copy of its body that a full store did not make permanent', async () => {
+  const id = await submit('bob@example.net', 'eve@other.test');
+  for (const job of [id, `${id}.2`]) await intake.service.queue.putPart(job, 0, Buffer.from(BODY));
+  await control().erase([`${id}.2`]);
+  expect(await bodyParts()).toEqual([`${NAMESPACE}{bodies}:job:${id}:0`]);
+});
+
+test.each([
+  ['leaves no body if the job was deleted', (id: string) => control().erase([id]), 0],
+  ["keeps the body for the job's next owner", expireLeases, 1],
+])('a deferral after a lost lease %s', async (_, loseLease, parts) => {
+  const id = await submit('bob@example.net');
+  const { queue } = intake.service;
+  const [job] = await queue.jobs.lease({ max: 1, waitMs: 10_000 });
+  await loseLease(id);
+  expect(await queue.jobs.lease({ max: 1, waitMs: parts * 10_000 })).toHaveLength(parts);
+  const failures = { reason: '451 later', recipients: [], bounce: null };
+  expect(await queue.retry(job!, queue.message(job!).facts, 0, failures)).toBe(false);
+  expect(await bodyParts()).toHaveLength(parts);
 });
 
 test('the periodic check deletes a detached body once its job is gone', async () => {

@@ -1,8 +1,10 @@
 --- Adds a batch to the counters by login and day (login-counts.ts). A repeat adds nothing.
+--- A full store takes the batch too, or it would arrive after a purge of the login.
 ---
 --- KEYS  the number of the caller's last batch, the prefix of the days' keys
 --- ARGV  the batch's number, the days to keep; then for each row its day, its login and its counts
---- role: adds
+--- include ../../../client/jobs/lua/allow-oom
+--- role: drains
 local lastBatch, dayPrefix = unpack(KEYS)
 local batch, daysKept = tonumber(ARGV[1]), tonumber(ARGV[2])
 local FIRST_ROW, DAY_SECONDS = 3, 86400
