@@ -132,7 +132,7 @@ function checkUnreachableMembers(view: StoreView): Finding[] {
         wantedRole === 'voter' ? `replace ${id}` : `removepeer ${id}, then addpeer --${wantedRole}`;
       const instead = ` If its machine is lost, start a new node and use: helios-cli ${commands} NEW-ID HOST:PORT`;
       // Replacing a member requires a leader.
-      const advice = `Restart it. The end of its log shows why it exited.${view.leader && instead}`;
+      const advice = `Restart it. If it has exited, the end of its log shows why.${view.leader && instead}`;
       const deployedAdvice =
         view.leader === ''
           ? `Start it: ${DEPLOY} ${id}. On its host, journalctl -u helios-atlasd shows why it exited.`

@@ -176,7 +176,7 @@ function failedNodeFinding({ id, until }: ClusterNode, isServed: boolean, now: n
     member: '',
     what: `SMTP node ${id} has failed: silent for ${formatDuration(Math.max(0, now - until))}`,
     advice:
-      'Restart it. The end of its log shows why it exited. ' +
+      'Restart it. If it has exited, the end of its log shows why. ' +
       (isServed ? 'The other nodes deliver its mail. ' : '') +
       `If it is permanently lost: helios-cli smtp remove ${id}`,
     deployedAdvice: restartOrReplace(id, 'helios-smtp'),
@@ -196,7 +196,7 @@ export async function policyFindings(store: JobStore, namespace: string): Promis
         level: 'warning',
         member: '',
         what: `helios-policy at ${id} has failed: its Postfix runs without rate limits and greylisting`,
-        advice: 'Restart it. The end of its log shows why it exited.',
+        advice: 'Restart it. If it has exited, the end of its log shows why.',
       }),
     );
   return [...failed, ...reported];

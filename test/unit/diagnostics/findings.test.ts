@@ -265,7 +265,7 @@ describe('findingsIn', () => {
     const advice = (leader: string): string | undefined =>
       findingsIn({ members, leader, term: 1, at: 0 }).find((found) => found.member === 'c')?.advice;
     expect(advice('a')).toContain('helios-cli replace c');
-    expect(advice('')).toMatch(/why it exited\.$/);
+    expect(advice('')).toMatch(/its log shows why\.$/);
   });
 
   it('finds members of different versions', () => {
