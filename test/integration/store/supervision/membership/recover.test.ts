@@ -211,8 +211,11 @@ it("after a recovery, restore and retention prefer the recovered site's backups,
   await nodes.answers(2, 'SAVE', 'OK');
   await backUp(2);
   await nodes.group.end('node-2');
-  // This backup may start before the fork. Without it, --at has to use the old timeline.
-  rmSync(scheduled, { recursive: true });
+  // These backups may start before the fork. Without them, --at has to use the old timeline.
+  for (const { title, about } of (await listBackups(target)).backups) {
+    const isEarly = about.timeline === id && about.time <= Date.parse(lostAt);
+    if (isEarly || title === scheduled) rmSync(title, { recursive: true });
+  }
 
   expect(await restore('newest')).toContain('Restored 3 keys');
   // The recovery has discarded writes from before that time.
