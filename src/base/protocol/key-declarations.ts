@@ -52,6 +52,9 @@ export type KeyDeclaration = readonly [kind: DeclaredKind, name: string];
 /** The audit log below feature level 3 (store/machine/audit-log.ts). */
 export const AUDIT_KEY = 'helios:audit';
 
+/** The default of the mail nodes' `store.namespace`. */
+export const DEFAULT_MAIL_NAMESPACE = 'helios:mail:';
+
 /** The keys under the default prefixes. `apply` reads them, so a change needs a feature level. */
 export const DEFAULT_DECLARATIONS: readonly KeyDeclaration[] = [
   ['queue', 'helios:jobs:'],

@@ -1,6 +1,7 @@
 // RivetQ-compatible cluster routes. Any node accepts changes.
 
 import { z } from 'zod';
+import { DEFAULT_MAIL_NAMESPACE } from '../../base/protocol/key-declarations.js';
 import { HttpError } from '../../platform/http/http.js';
 import { eventStream } from '../../service/response.js';
 import type { Server } from '../../store/server/server.js';
@@ -58,7 +59,10 @@ const readRoutes: readonly Route[] = [
       path: '/v1/diagnosis',
       summary: 'The findings of helios-cli doctor and the members of all shards; also needs INFO',
       input: z.object({
-        namespace: z.string().default('helios:mail:').describe('store.namespace of the mail nodes'),
+        namespace: z
+          .string()
+          .default(DEFAULT_MAIL_NAMESPACE)
+          .describe('store.namespace of the mail nodes'),
       }),
     },
     (call) => {

@@ -1,6 +1,7 @@
 // The input fields that mail's routes share.
 
 import { z } from 'zod';
+import { DEFAULT_MAIL_NAMESPACE } from '../../base/protocol/key-declarations.js';
 import type { Call } from '../../gateway/route.js';
 
 /** A request for the mail keys of one namespace. */
@@ -8,7 +9,7 @@ export type MailCall<Input = unknown> = Call<{ readonly namespace: string } & In
 
 export const namespace = z
   .string()
-  .default('helios:mail:')
+  .default(DEFAULT_MAIL_NAMESPACE)
   .describe('store.namespace of the mail nodes');
 
 /** A GET ignores unknown fields, but a portal would show the result to the wrong customer. */

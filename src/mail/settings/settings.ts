@@ -2,6 +2,7 @@
 // variables and YAML keys from the rows.
 
 import { isIP } from 'node:net';
+import { DEFAULT_MAIL_NAMESPACE } from '../../base/protocol/key-declarations.js';
 import { parseStoreUrl, type StoreAddress } from '../../client/connection/store-url.js';
 import { parseEndpoint } from '../../config/endpoint.js';
 import {
@@ -169,9 +170,15 @@ export const storeSettings = {
     'prefix of rate limit keys',
     { flag: 'valkey-key-prefix', needsRestart: true },
   ),
-  namespace: setting('store.namespace', prefix, 'helios:mail:', 'prefix of all other keys', {
-    needsRestart: true,
-  }),
+  namespace: setting(
+    'store.namespace',
+    prefix,
+    DEFAULT_MAIL_NAMESPACE,
+    'prefix of all other keys',
+    {
+      needsRestart: true,
+    },
+  ),
   storeCa: setting('store.tls.ca', file, '', 'CA of the store'),
   storeCert: setting('store.tls.cert', file, '', 'client certificate for the store'),
   storeKey: setting('store.tls.key', file, '', 'key of store.tls.cert'),

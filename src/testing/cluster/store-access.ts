@@ -2,11 +2,12 @@
 
 import { connect } from 'node:net';
 import { keyCounts, parseInfo } from '../../base/protocol/info-reply.js';
+import { DEFAULT_MAIL_NAMESPACE } from '../../base/protocol/key-declarations.js';
 import { COUNTS_FIELD, COUNTS_KEY, HASH_TAG_END } from '../../base/protocol/queue-rules.js';
 import { QueueLayout } from '../../mail/queue-layout.js';
 import { type Argument, type RawReply, RespPipeline } from '../../store/resp/pipeline.js';
 import { HOST } from './protocol.js';
-import { MAIL_DATABASE, MAIL_NAMESPACE } from './test-plan.js';
+import { MAIL_DATABASE } from './test-plan.js';
 
 export interface StoreLogin {
   readonly port: number;
@@ -34,7 +35,7 @@ export function compactLog(login: StoreLogin): Promise<void> {
 export function isMailQueueEmpty(login: StoreLogin): Promise<boolean> {
   return withClient(login, async (send) => {
     await send('SELECT', MAIL_DATABASE);
-    const keys = new QueueLayout(MAIL_NAMESPACE).messages;
+    const keys = new QueueLayout(DEFAULT_MAIL_NAMESPACE).messages;
     // Separate counts of ready and leased jobs could miss a job that moves between them.
     const dead = Number(await send('ZCARD', keys.named('dead')));
     return Number(await send('HLEN', keys.named('state'))) <= dead;

@@ -8,6 +8,7 @@ import { hash, randomInt } from 'node:crypto';
 import type { Server } from 'node:net';
 import { join } from 'node:path';
 import { OperationalError } from '../../base/errors.js';
+import { DEFAULT_MAIL_NAMESPACE } from '../../base/protocol/key-declarations.js';
 import { packagePath } from '../../platform/process.js';
 import { bindPort } from '../../programs/cluster/bind-port.js';
 import type { ChildSpec } from '../../programs/cluster/child.js';
@@ -30,7 +31,6 @@ const BLOCKS = 500;
 
 /** The mail node's keys stay out of the application's database. */
 export const MAIL_DATABASE = 15;
-export const MAIL_NAMESPACE = 'helios:mail:';
 
 const PROGRAMS: Programs = {
   atlasd: packagePath('dist/testing/cluster/store-node.js'),
@@ -151,7 +151,7 @@ export function testMailSpec(plan: ClusterPlan, node: SmtpPlan): ChildSpec {
       '-history-enabled=false',
       `-smtp-auth-users=${API_LOGIN.name}:{SHA256}${hash('sha256', API_LOGIN.password)}`,
       '-smtp-auth-senders=any',
-      `-store-namespace=${MAIL_NAMESPACE}`,
+      `-store-namespace=${DEFAULT_MAIL_NAMESPACE}`,
     ],
     env: {
       ...spec.env,
