@@ -107,7 +107,7 @@ it('deletes all data of the login, and none of another', async () => {
   expect(await keysMentioning('bankbank')).toEqual(expect.arrayContaining(kept));
 }, 60_000);
 
-it('deletes all data of the login in a full store, for good', async () => {
+it('permanently deletes all data of the login while the store is out of memory', async () => {
   await setUpLogin('fullfull');
   await redis.config('SET', 'maxmemory-policy', 'noeviction', 'maxmemory', '1');
   onTestFinished(async () => void (await redis.config('SET', 'maxmemory', '0')));
@@ -116,7 +116,7 @@ it('deletes all data of the login in a full store, for good', async () => {
   figures.logins.note({ user: 'fullfull', receivedAt: Date.now(), isOwn: true }, 'deferred', 1);
   const result = await smtp('logins', 'remove', 'fullfull', '--purge');
   expect(result).toMatchObject({ code: 0, error: '' });
-  // A count that the node had kept back would return now.
+  // If the node still buffered counts for the login, this save would write them.
   await redis.config('SET', 'maxmemory', '0');
   await figures.save();
   expect(await keysMentioning('fullfull')).toEqual(['helios:mail:{cluster}:lists:sealed']);

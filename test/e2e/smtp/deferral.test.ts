@@ -186,7 +186,7 @@ test('deleting a deferred job frees its own body only', async () => {
   expect((await control().show(id))?.header).toContain('Subject: large');
 });
 
-test('deleting a job frees a copy of its body that a full store did not make permanent', async () => {
+test('deleting a job frees the uncommitted copy of its body', async () => {
   const id = await submit('bob@example.net', 'eve@other.test');
   for (const job of [id, `${id}.2`]) await intake.service.queue.putPart(job, 0, Buffer.from(BODY));
   await control().erase([`${id}.2`]);

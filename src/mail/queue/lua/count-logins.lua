@@ -1,5 +1,5 @@
 --- Adds a batch to the counters by login and day (login-counts.ts). A repeat adds nothing.
---- A full store takes the batch too, or it would arrive after a purge of the login.
+--- Runs even if the store is out of memory, so that no retry restores a purged login's counts.
 ---
 --- KEYS  the number of the caller's last batch, the prefix of the days' keys
 --- ARGV  the batch's number, the days to keep; then for each row its day, its login and its counts
