@@ -2,6 +2,6 @@ apiVersion: v2
 name: helios
 description: A highly available Redis-protocol store on Raft, with optional SMTP nodes
 type: application
-version: 0.13.0
-appVersion: 0.13.0
+version: 0.14.0
+appVersion: 0.14.0
 keywords: [redis, valkey, raft, smtp]

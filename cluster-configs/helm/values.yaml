@@ -11,7 +11,7 @@ imagePullSecrets: []
 # Members of the store, from 3 to 9. Change it with helm upgrade, not with kubectl scale.
 replicaCount: 3
 
-# Holds the feature level, so that an upgrade can be rolled back: 11 keeps 0.12.0 possible. Set it in
+# Holds the feature level, so that an upgrade can be rolled back: 12 keeps 0.13.0 possible. Set it in
 # the same upgrade as the new image. 0 lifts the cap, which finalizes the upgrade.
 maxFeatureLevel: 0
 

@@ -13,10 +13,10 @@ export const BASE_LEVEL = 1;
  * The level of the previous release. Every running member offers at least this level, and no client
  * is served below it. Lower levels occur only in stored data, which is raised when it is opened.
  */
-export const FLOOR_LEVEL = 11;
+export const FLOOR_LEVEL = 12;
 
 /** The version that introduced FLOOR_LEVEL. */
-export const FLOOR_VERSION = '0.12.0';
+export const FLOOR_VERSION = '0.13.0';
 
 /** By major and minor version. 0.2.0 supports level 2, but reports itself as 0.1.0. */
 const LEVELS_OF_VERSIONS: ReadonlyMap<string, number> = new Map([
@@ -32,6 +32,7 @@ const LEVELS_OF_VERSIONS: ReadonlyMap<string, number> = new Map([
   ['0.11', 10],
   ['0.12', 11],
   ['0.13', 12],
+  ['0.14', 13],
 ]);
 
 /** The highest level that a version such as `0.6.0` supports. Null for an unknown or later one. */
@@ -269,3 +270,5 @@ export const IDEMPOTENT_XADD_LEVEL = 12;
 export const READ_CLAIM_LEVEL = 12;
 /** Nodes append changes to their file of last known users, which 0.12.0 could not read. */
 export const USER_CHANGES_LEVEL = 12;
+
+// Level 13: version 0.14.0.

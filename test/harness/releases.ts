@@ -23,6 +23,7 @@ const COMMITS = {
   '0.10.0': 'e27b131',
   '0.11.0': '661a600',
   '0.12.0': '6e446e9',
+  '0.13.0': '9e8076e',
 } as const;
 
 export type Release = keyof typeof COMMITS;

@@ -32,8 +32,8 @@
 {{- end }}
 {{- end }}
 {{- $cap := int .Values.maxFeatureLevel }}
-{{- if and (gt $cap 0) (lt $cap 11) }}
-{{- fail "maxFeatureLevel must be 0 or at least 11: first finalize 0.12.0, with its chart and image and maxFeatureLevel=0" }}
+{{- if and (gt $cap 0) (lt $cap 12) }}
+{{- fail "maxFeatureLevel must be 0 or at least 12: first finalize 0.13.0, with its chart and image and maxFeatureLevel=0" }}
 {{- end }}
 
 {{- /* These settings would be ignored, or would break the probes, Services and Jobs. */ -}}

@@ -200,7 +200,7 @@ export type Propagate = (args: readonly string[], db?: Database) => void;
 export type Effects = (change: Change, propagate: Propagate) => void;
 
 /** The highest feature level that this build supports. base/feature-levels.ts lists the gates. */
-export const FEATURE_LEVEL = 12;
+export const FEATURE_LEVEL = 13;
 
 export interface Command extends OptionalMetadata {
   /** Lower case; `parent|child` for a subcommand. */
