@@ -13,6 +13,10 @@ const NEARLY_FULL_RATIO = 0.9;
 const HARD_LIMIT_WARNING_RATIO = 0.8;
 const LEGACY_SCRIPT_BYTES_MAX = 16 * 2 ** 20;
 const LEGACY_SCRIPTS_MAX = 10_000;
+const DRAIN_ADVICE =
+  'In a full store, the jobs of other libraries, such as BullMQ, wait. If the handlers of a queue ' +
+  'write nothing (no progress, logs or follow-up jobs) and its finished jobs are removed, let it ' +
+  'drain with: redis-cli KEYRULES DECLARE QUEUE bull:NAME:';
 
 export const RESOURCE_CHECKS: readonly HealthCheck[] = [
   perMember(checkDiskSpace),
@@ -22,6 +26,7 @@ export const RESOURCE_CHECKS: readonly HealthCheck[] = [
   checkDiskLow,
   checkMaxmemory,
   checkHardMemoryLimit,
+  checkKeptMemory,
   perMember(checkMemoryUsage),
   checkScriptCache,
   perMember(checkClientCount),
@@ -125,8 +130,9 @@ function checkMaxmemory({ members }: StoreView): Finding[] {
   if (evicts && !isMemoryFull(members)) return [];
   const cause = evicts ? `, because ${policy} finds no key that it may evict` : '';
   const what = `the data uses ${bytesText(data)}; above maxmemory (${bytesText(limit)}), writes are refused${cause}`;
-  const advice =
+  const remedy =
     'Delete keys, or raise the limit on any member: redis-cli CONFIG SET maxmemory BYTES';
+  const advice = isMemoryFull(members) ? `${remedy}. ${DRAIN_ADVICE}` : remedy;
   return [{ level: 'problem', member: '', what, advice }];
 }
 
@@ -143,7 +149,8 @@ function checkHardMemoryLimit({ members }: StoreView): Finding[] {
   const usage = `the data takes ${bytesText(data)} of the hard memory limit, ${bytesText(limit)}`;
   const advice = `Delete keys, or give ${names} more memory.`;
   if (info.get('memory_full') === '1') {
-    return [{ level: 'problem', member: '', what: `${usage}; writes are refused`, advice }];
+    const what = `${usage}; writes are refused`;
+    return [{ level: 'problem', member: '', what, advice: `${advice} ${DRAIN_ADVICE}` }];
   }
   const evicts = maxmemory > 0 && info.get('maxmemory_policy') !== 'noeviction';
   if (!evicts && data > HARD_LIMIT_WARNING_RATIO * limit) {
@@ -154,6 +161,19 @@ function checkHardMemoryLimit({ members }: StoreView): Finding[] {
   return [
     { level: 'warning', member: '', what, advice: `Lower it, or give ${names} more memory.` },
   ];
+}
+
+/** A warm cache stays at its limit, so only the kept keys show how much room is left. */
+function checkKeptMemory({ members }: StoreView): Finding[] {
+  const info = members.find((member) => member.info?.has('used_memory_kept'))?.info;
+  if (!info || info.get('maxmemory_policy') === 'noeviction' || isMemoryFull(members)) return [];
+  const limit = Math.min(numberIn(info, 'maxmemory'), numberIn(info, 'memory_hard_limit'));
+  const kept = numberIn(info, 'used_memory_kept');
+  if (limit === 0 || kept <= limit * NEARLY_FULL_RATIO) return [];
+  const what = `keys that ${info.get('maxmemory_policy')} cannot evict take ${bytesText(kept)}; above ${bytesText(limit)}, writes are refused`;
+  const advice =
+    'Drain the queues, delete keys, or raise maxmemory. To see which keys are kept, run: helios-cli key-rules';
+  return [{ level: 'problem', member: '', what, advice }];
 }
 
 function checkMemoryUsage(info: InfoFields): CheckResult {

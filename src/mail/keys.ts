@@ -54,6 +54,7 @@ export function mailKeys(namespace: string) {
     countedReports: `${namespace}{cluster}:reports`,
     purgeTime: (digest: string) => `${namespace}{cluster}:reports:purged:${digest}`,
     refreshToken: (id: string) => `${namespace}{cluster}:oauth:${id}`,
+    greylist: `${namespace}grey:`,
     recipient: (address: string) => `${namespace}recipient:${address}`,
     session: (id: string) => `${namespace}session:${id}`,
     stsPolicy: (domain: string) => `${namespace}mta-sts:${domain}`,
@@ -67,7 +68,7 @@ export function limitDeclarations(namespace: string, ratePrefix: string): KeyDec
     ['counters', ratePrefix],
     ['limits', limitPrefix(ratePrefix, { isCluster: true })],
     ['limits', `${namespace}{l}:`],
-    ['counters', `${namespace}grey:`],
+    ['counters', mailKeys(namespace).greylist],
     ['kept-key', mailKeys(namespace).limitOverrides],
   ];
 }

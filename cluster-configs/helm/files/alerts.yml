@@ -79,17 +79,17 @@ groups:
         annotations:
           summary: "The data of {{ $labels.instance }} differs from that of other members"
       - alert: HeliosMemoryNearLimit
-        expr: redis_memory_used_bytes{job="helios"} / (redis_memory_max_bytes{job="helios"} > 0) > 0.9
+        expr: helios_kept_bytes{job="helios"} / (redis_memory_max_bytes{job="helios"} > 0) > 0.9
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} uses {{ $value | humanizePercentage }} of maxmemory"
+          summary: "{{ $labels.instance }} uses {{ $value | humanizePercentage }} of maxmemory for keys that it cannot evict"
       - alert: HeliosMemoryNearCapacity
-        expr: helios_dataset_bytes{job="helios"} / helios_memory_capacity_bytes{job="helios"} > 0.8
+        expr: helios_kept_bytes{job="helios"} / helios_memory_capacity_bytes{job="helios"} > 0.8
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} uses {{ $value | humanizePercentage }} of its memory capacity"
+          summary: "{{ $labels.instance }} uses {{ $value | humanizePercentage }} of its memory capacity for keys that it cannot evict"
       - alert: HeliosMemoryFull
         expr: helios_memory_full{job="helios"} == 1
         for: 1m

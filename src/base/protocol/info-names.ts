@@ -23,6 +23,7 @@ export const INFO_NAMES = [
   'used_memory',
   'used_memory_rss',
   'used_memory_dataset',
+  'used_memory_kept',
   'total_system_memory',
   'maxmemory',
   'maxmemory_policy',

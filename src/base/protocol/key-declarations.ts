@@ -3,10 +3,12 @@
 /**
  *   kept        never evicted
  *   counters    evicted only if nothing else can be. Clients can create any number of these keys,
- *               which must not fill the store and stop its queues.
+ *               which must not fill the store and stop its queues. With cache-prefixes, they are
+ *               kept unless such a prefix covers them, and the kind `limits` is always kept.
  *   reserved    not covered by the ACL pattern `~*`, and hidden in change feeds and logs
  *   runs        a script with this first key is never suspended
- *   drains      a script with this first key may use the memory reserve, and drain on a full disk
+ *   drains      a script with this first key may use the memory reserve, and drain on a full disk.
+ *               In a full store, scripts may move elements from such a list.
  */
 export type KeyProperty = 'kept' | 'counters' | 'reserved' | 'runs' | 'drains';
 
@@ -25,7 +27,7 @@ const KINDS = {
   kept: { isPrefix: true, properties: ['kept'] },
   'kept-key': { isPrefix: false, properties: ['kept'] },
   counters: { isPrefix: true, properties: ['counters'] },
-  /** One queue, or the locks and the coordination of one program. */
+  /** One queue, the locks and the coordination of one program, or another library's queues. */
   queue: { isPrefix: true, properties: ['kept', 'runs', 'drains'], libraryNames: /\{.+\}:$/s },
   'queue-key': {
     isPrefix: false,

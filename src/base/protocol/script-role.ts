@@ -18,12 +18,5 @@ export function withRole(source: string, role: ScriptRole): string {
 /** Null for the script of an application. */
 export function roleOf(source: string): ScriptRole | null {
   if (source.endsWith(`${ROLE_LINE}drains`)) return 'drains';
-  if (source.endsWith(`${ROLE_LINE}adds`)) return 'adds';
-  return undeclaredRoleOf(source);
-}
-
-/** Only for the scripts of 0.12.0, which declare no role and are recognized by their calls. */
-function undeclaredRoleOf(source: string): ScriptRole | null {
-  if (source.includes("call('GET', STEP)")) return 'adds';
-  return /call\('GETEX', STEP\)|pcall\('GETEX', key\)|':allow-oom'/.test(source) ? 'drains' : null;
+  return source.endsWith(`${ROLE_LINE}adds`) ? 'adds' : null;
 }

@@ -85,6 +85,8 @@ export interface RuleUsage {
 
 export interface KeyRulesReport extends PartialReport {
   readonly rules: readonly RuleUsage[];
+  /** Absent in the part of one shard, and in the report of a node of 0.13.0. */
+  readonly eviction?: { readonly maxmemory: number; readonly policy: string };
 }
 
 export interface CommandLoad {

@@ -1,7 +1,7 @@
 // `key-rules`: shows and changes which keys may be evicted.
 
 import type { KeyRulesReport } from '../../base/reports/inspection.js';
-import { ruleName, ruleProblem } from '../../base/reports/rule-labels.js';
+import { policyText, ruleKind, ruleName, ruleProblem } from '../../base/reports/rule-labels.js';
 import { bytesText, countText } from '../../base/text/quantities.js';
 import { type Subcommand, usageError } from '../frame/subcommand.js';
 import { table } from '../frame/table.js';
@@ -40,14 +40,16 @@ export const KEY_RULE_SUBCOMMANDS: readonly Subcommand[] = [
   },
 ];
 
-function ruleLines({ rules }: KeyRulesReport): string[] {
-  const rows = rules.map((rule) => [
+function ruleLines(report: KeyRulesReport): string[] {
+  const heads = ['PREFIX OR KEY', 'RULE', 'SOURCE', ' KEYS', ' EVICTABLE', ' MEMORY', 'NOTE'];
+  const rows = report.rules.map((rule) => [
     ruleName(rule),
-    rule.kind,
+    ruleKind(rule),
     rule.source,
     countText(rule.keys),
+    countText(rule.evictable),
     bytesText(rule.bytes),
     ruleProblem(rule),
   ]);
-  return table(['PREFIX OR KEY', 'RULE', 'SOURCE', ' KEYS', ' MEMORY', 'NOTE'], rows);
+  return [...table(heads, rows), '', policyText(report)];
 }

@@ -16,6 +16,7 @@ import { isBucket } from '../../store/backup/open-target.js';
 import type { BackupTarget } from '../../store/backup/target.js';
 import type { Database } from '../../store/keyspace/database.js';
 import { valueBytes } from '../../store/keyspace/value.js';
+import { libraryKeys } from '../../store/machine/library-keys.js';
 import type { Machine } from '../../store/machine/machine.js';
 import { ProtectedKeys } from '../../store/machine/replay/protected-keys.js';
 import type { EntryMark } from '../../store/settings/entry-mark.js';
@@ -182,7 +183,7 @@ class KeyRestore {
     const { index: db, table } = database;
     const pattern = Buffer.from(match).latin1Slice();
     const prefixes = [namespace, jobKeyPrefix({}), STAGING_PREFIX].filter((text) => text !== '');
-    const protectedKeys = new ProtectedKeys(table, null);
+    const isOfLibrary = libraryKeys(machine.settings.keyRules, new ProtectedKeys(table, null));
     const selected: string[] = [];
     const mergeable: string[] = [];
     for (const key of database.unorderedKeys(machine.time)) {
@@ -190,8 +191,7 @@ class KeyRestore {
       const name = Buffer.from(key, 'latin1').toString();
       const isManaged =
         prefixes.some((prefix) => name.startsWith(prefix)) ||
-        machine.settings.keyRules.declares('kept', key) ||
-        protectedKeys.has(key) ||
+        isOfLibrary(key) ||
         machine.feeds.isStream(db, key) ||
         this.#liveFeedStreams.has(`${db} ${name}`);
       if (this.#merger.accepts(name)) mergeable.push(name);

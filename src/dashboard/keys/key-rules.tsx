@@ -1,7 +1,7 @@
 // The key rules, with the keys that each one decides.
 
 import type { KeyRulesReport, RuleUsage } from '../../base/reports/inspection.js';
-import { ruleName, ruleProblem } from '../../base/reports/rule-labels.js';
+import { policyText, ruleKind, ruleName, ruleProblem } from '../../base/reports/rule-labels.js';
 import { ACTIONS } from '../actions.js';
 import { Card } from '../components/card.js';
 import { Button } from '../components/controls.js';
@@ -14,9 +14,10 @@ import { useApi } from '../shell/polling.js';
 
 const columns: readonly TableColumn<RuleUsage>[] = [
   { name: 'Prefix or key', kind: 'code', cell: ruleName },
-  { name: 'Rule', kind: 'short', cell: ({ kind }) => kind },
+  { name: 'Rule', kind: 'short', cell: ruleKind },
   { name: 'Source', kind: 'short', cell: ({ source }) => source },
   { name: 'Keys', kind: 'number', cell: ({ keys }) => count(keys) },
+  { name: 'Evictable', kind: 'number', cell: ({ evictable }) => count(evictable) },
   { name: 'Memory', kind: 'number', cell: (rule) => bytes(rule.bytes) },
   {
     name: 'Note',
@@ -58,6 +59,7 @@ export function KeyRules() {
   );
   return (
     <Card title="Key rules" tools={tools}>
+      {report.data && <p class="quiet">{policyText(report.data)}</p>}
       <LoadedReport from={report}>
         {({ rules }) => (
           <Table columns={columns} items={rules} keyOf={(rule) => String(rules.indexOf(rule))} />

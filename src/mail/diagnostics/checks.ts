@@ -6,6 +6,7 @@ import type { ProductChecks } from '../../diagnostics/diagnose.js';
 import type { Finding } from '../../diagnostics/findings.js';
 import { restrictedDestinations } from '../queue/destination-status.js';
 import { backlogFindings } from './backlog-findings.js';
+import { greylistFindings } from './greylist-findings.js';
 import { listFindings } from './list-findings.js';
 import { loginFindings } from './login-findings.js';
 import { mailFindings, pauseFindings, policyFindings } from './mail-findings.js';
@@ -40,6 +41,7 @@ async function mailServiceFindings(
       ...(await loginFindings(store, namespace)),
       ...(await queueSizeFindings(store, namespace)),
       ...(await policyFindings(store, namespace)),
+      ...(await greylistFindings(store, namespace)),
       ...(await mailConfigFindings(store, namespace)),
     ];
   } catch (error) {

@@ -370,6 +370,7 @@ export class SmtpNode {
           settings: this.#settingDigests,
           shared_settings: this.settings.facts,
           ...this.service.deliveryFacts,
+          greylists: this.#config.greylistMs > 0,
           holds_refused: this.#config.holdsRefused,
           queue_bytes: capacity.use.bytes,
           queue_max_bytes: capacity.use.maxBytes,

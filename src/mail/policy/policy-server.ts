@@ -273,6 +273,7 @@ export class PolicyServer {
         refused: this.#refusals.counts,
         would_refuse: this.#dryRunRefusals.counts,
         limits: this.#deps.config.limits,
+        greylists: this.#deps.config.greylistMs > 0,
         rate_limit_prefix: config.ratePrefix,
         lists: { secrets: this.#sealed?.sealer.ids ?? [] },
         shared_settings: this.#settings.facts,

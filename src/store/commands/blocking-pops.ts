@@ -5,6 +5,7 @@ import { seconds } from './arguments.js';
 import { parsePop } from './collection-arguments.js';
 import { asCommand, asPop, asPopFrom, LIST_POPS, SCORE_POPS } from './effects.js';
 import { WRONG_TYPE } from './errors.js';
+import { admitsMove } from './full-store.js';
 import { countedKeys, key, keysFrom } from './key-specifications.js';
 import type { KeyWait, KeyWaitFactory } from './key-wait.js';
 import {
@@ -158,14 +159,14 @@ export const blockingPopCommands: readonly Command[] = [
   }),
   listRow('blmove', 6, ['write', 'denyoom', 'blocking'], blmove, {
     keys: MOVE_KEY_SPECS,
-    consumes: () => true,
+    consumes: admitsMove,
     waits: waitsForSource,
     effects: asCommand('LMOVE', 1, -1),
     docs: ['6.2.0', 'O(1)', 'LMOVE, or waits for an element.'],
   }),
   listRow('brpoplpush', 4, ['write', 'denyoom', 'blocking'], brpoplpush, {
     keys: MOVE_KEY_SPECS,
-    consumes: () => true,
+    consumes: admitsMove,
     waits: waitsForSource,
     effects: asCommand('RPOPLPUSH', 1, -1),
     docs: ['2.2.0', 'O(1)', 'RPOPLPUSH, or waits for an element.'],

@@ -1,7 +1,7 @@
 // Which `denyoom` commands a full store still admits. Only consumers can make room, so it refuses
 // what adds work, and admits what a consumer does: take a job, renew its lock, and keep records.
 
-import { FULL_STORE_LEVEL } from '../../base/feature-levels.js';
+import { DECLARED_MOVES_LEVEL, FULL_STORE_LEVEL } from '../../base/feature-levels.js';
 import { isString, type Value } from '../keyspace/value.js';
 import { RESERVE_BYTES } from './memory-budget.js';
 import type { Args, Command, CommandContext } from './spec.js';
@@ -17,7 +17,16 @@ const BOOKKEEPING_BYTES_MAX = 1024;
 export function needsMemory(context: CommandContext, command: Command, args: Args): boolean {
   if (!command.isDenyOom) return false;
   if (context.level < FULL_STORE_LEVEL || context.memory.isOverdrawn) return true;
-  return command.consumes?.(args, context.db, context.now) !== true;
+  return command.consumes?.(context, args) !== true;
+}
+
+/**
+ * Whether a full store admits a move between lists. Libraries fetch a job with such a move in a
+ * script. A handler that writes would then fail every job, and only the operator knows whether it
+ * does. Without a rule, the jobs wait as they do on Valkey.
+ */
+export function admitsMove({ inScript, level, settings }: CommandContext, args: Args): boolean {
+  return !inScript || level < DECLARED_MOVES_LEVEL || settings?.isQueueKey(args[1]!) === true;
 }
 
 /**

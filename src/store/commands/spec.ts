@@ -143,7 +143,7 @@ interface OptionalMetadata {
   /** The write changes nothing if the keys of its first specification are missing. */
   readonly pops: boolean;
   /** True if a call of this `denyoom` command is a consumer's, which a full store admits. */
-  readonly consumes: ((args: Args, db: Database, now: number) => boolean) | null;
+  readonly consumes: ((context: CommandContext, args: Args) => boolean) | null;
   /** The write deletes the keys in all its arguments. */
   readonly deletesKeys: boolean;
   /** Null unless a blocked client's pop may share the commit of this write. */
@@ -383,6 +383,8 @@ export interface SettingsHost {
   set(pairs: readonly string[]): Reply;
   /** A value as CONFIG GET shows it. */
   text(name: string): string;
+  /** True if a key rule of the kind `queue` or `queue-key` matches the key. */
+  isQueueKey(key: string): boolean;
 }
 
 /** The users that all members share. */
@@ -469,10 +471,10 @@ export interface Permissions {
   allowsChannel(name: string, isPattern: boolean): boolean;
   /** Whether the user may run `args` and read any key with it, or any key with `prefix`. */
   readsAllKeys(args: readonly string[], db: number, prefix?: string): boolean;
-  /** Whether one key pattern lets the user write every key with this prefix. */
-  writesPrefix(prefix: string): boolean;
-  /** Whether the key patterns let the user write the key, or would if the key were reserved. */
-  writesKey(key: string, asReserved: boolean): boolean;
+  /** Whether one selector lets the user write every key with this prefix, with some command. */
+  writesPrefix(prefix: string, db: number): boolean;
+  /** The same for one key. With `asReserved`, the answer is the one for a reserved key. */
+  writesKey(key: string, db: number, asReserved: boolean): boolean;
   /** Whether a key is reserved, and so hidden from indirect lookups such as SORT GET. */
   hides(key: string): boolean;
 }

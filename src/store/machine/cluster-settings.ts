@@ -43,6 +43,7 @@ export class ClusterSettings implements ScriptLimits {
   readonly readOnly: SettingsHost = {
     text: (name) => this.text(name),
     set: () => NOT_FROM_SCRIPTS,
+    isQueueKey: (key) => this.isQueueKey(key),
   };
 
   /** True if no setting was ever changed. */
@@ -53,6 +54,10 @@ export class ClusterSettings implements ScriptLimits {
   /** As CONFIG GET shows it. */
   text(name: string): string {
     return this.#explicitValues.get(name) ?? initialText(clusterSettings.get(name)!);
+  }
+
+  isQueueKey(key: string): boolean {
+    return this.keyRules.declares('drains', key);
   }
 
   /** CONFIG SET: changes all parameters or none. `pairs` alternates name and text. */

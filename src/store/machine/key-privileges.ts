@@ -1,9 +1,8 @@
 // Decides which keys are reserved, and which scripts are exempt from the store's guards. From
 // KEY_RULES_LEVEL on, the key rules decide. replay/ has the rules of earlier levels, and recognizes
-// the keys of programs up to 0.12.0, which declare nothing.
+// stored queues and secrets that have no rule.
 
-import { KEY_RULES_LEVEL } from '../../base/feature-levels.js';
-import { isNamedProxyKey } from '../../base/protocol/queue-rules.js';
+import { DECLARED_LIMITS_LEVEL, KEY_RULES_LEVEL } from '../../base/feature-levels.js';
 import type { ScriptExemptions } from '../commands/scripting/script-run.js';
 import type { KeyRuleTable } from './key-rules.js';
 import { isLimitStep, isQueueScriptKey, wasNeverSuspended } from './replay/library-scripts.js';
@@ -46,10 +45,6 @@ export class KeyPrivileges implements ScriptExemptions {
     return this.#rules.declares('reserved', key) || isClusterSecret(key);
   };
 
-  /** The first write of a secret by a program of 0.12.0 has nothing but its name to go by. */
-  readonly isHiddenInLogs = (key: string): boolean =>
-    this.#rules.declares('reserved', key) || isNamedProxyKey(key);
-
   mayUseReserve(db: number, firstKey: string): boolean {
     return this.#goesByName ? isQueueScriptKey(firstKey) : this.#isOfQueue(db, firstKey);
   }
@@ -57,12 +52,12 @@ export class KeyPrivileges implements ScriptExemptions {
   isNeverSuspended(db: number, firstKey: string): boolean {
     if (this.#goesByName) return wasNeverSuspended(firstKey);
     if (this.#rules.declares('runs', firstKey)) return true;
-    return isLimitStep(firstKey) || this.#isOfQueue(db, firstKey);
+    if (this.#machine.level < DECLARED_LIMITS_LEVEL && isLimitStep(firstKey)) return true;
+    return this.#isOfQueue(db, firstKey);
   }
 
-  /** Below KEY_RULES_LEVEL, nothing can be declared, and the script's role alone decides. */
   mayDrainFullDisk(db: number, firstKey: string): boolean {
-    return this.#goesByName || this.#isOfQueue(db, firstKey);
+    return this.#isOfQueue(db, firstKey);
   }
 
   #isOfQueue(db: number, key: string): boolean {

@@ -46,8 +46,8 @@ export const TOO_MANY_ROWS = new ErrorReply(
 export class KeyRuleTable {
   /** Grows whenever the rules change. It is not replicated. */
   version = 0;
-  /** The class of the keys that no rule matches. */
-  unmatchedClass: 'cache' | 'kept' = 'cache';
+  /** If so, only the keys under these prefixes are evictable. */
+  hasCachePrefixes = false;
   readonly #texts: Map<string, string>;
   #operatorTexts = ['', ''];
   #operatorList: readonly KeyRule[] = [];
@@ -67,26 +67,29 @@ export class KeyRuleTable {
     return [...this.#operatorList, ...this.#declared.rules];
   }
 
-  /** Depends only on the key's name and on `version`. */
+  /** Depends only on the key's name and on `version`. A declaration never lowers the class. */
   evictionClassOf(key: string): EvictionClass {
     const kind = this.ruleOf(key)?.kind;
-    if (kind === undefined) return this.unmatchedClass;
-    if (kind === 'cache') return 'cache';
+    if (kind === 'cache') return this.declares('counters', key) ? 'counter' : 'cache';
+    if (this.hasCachePrefixes) return 'kept';
+    if (kind === undefined) return 'cache';
     return hasProperty(kind, 'kept') ? 'kept' : 'counter';
   }
 
-  /** The rule that decides. An operator's rule can keep a library's keys, but not release them. */
+  /** The rule that decides. A cache prefix releases `counters`, but no other declared keys. */
   ruleOf(key: string): KeyRule | undefined {
     return this.#declared.byProperty.kept.keys.get(key) ?? this.ruleOfPrefix(key);
   }
 
   /** The rule of the keys that begin with `prefix`, unless a longer rule matches them. */
   ruleOfPrefix(prefix: string): KeyRule | undefined {
-    const kept = this.#declared.byProperty.kept.prefixes.find(prefix);
-    if (kept !== undefined) return kept;
+    const { kept, runs, counters } = this.#declared.byProperty;
+    const keeping = kept.prefixes.find(prefix);
+    if (keeping !== undefined) return keeping;
     const chosen = this.#operatorRules.find(prefix);
     if (chosen?.kind === 'kept') return chosen;
-    return this.#declared.byProperty.counters.prefixes.find(prefix) ?? chosen;
+    // Queues are kept, so a rule with `runs` is one of the kind `limits` here.
+    return runs.prefixes.find(prefix) ?? chosen ?? counters.prefixes.find(prefix);
   }
 
   /** The operator's rules that match the key, whether or not they decide. */
@@ -150,7 +153,7 @@ export class KeyRuleTable {
     this.#operatorTexts = [cache, kept];
     this.#operatorList = [...settingRules('cache', cache), ...settingRules('kept', kept)];
     this.#operatorRules = new PrefixMap(this.#operatorList.map((rule) => [rule.name, rule]));
-    this.unmatchedClass = cache === '' ? 'cache' : 'kept';
+    this.hasCachePrefixes = this.#operatorList.some(({ kind }) => kind === 'cache');
     this.version++;
   }
 }

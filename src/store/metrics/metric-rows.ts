@@ -88,6 +88,11 @@ const SERVER_METRICS: readonly MetricRow[] = [
     'Size of keys and values, which maxmemory limits',
     'used_memory',
   ),
+  infoGauge(
+    'helios_kept_bytes',
+    'Estimated size of the keys and values that eviction cannot free',
+    'used_memory_kept',
+  ),
   infoCounter('valkey_commands_processed_total', 'Commands executed', 'total_commands_processed'),
   infoCounter(
     'valkey_connections_received_total',

@@ -3,7 +3,7 @@
 // new. The backup is read completely before anything is written, and is never changed.
 
 import { OperationalError } from '../../base/errors.js';
-import { FLOOR_LEVEL } from '../../base/feature-levels.js';
+import { KEY_RULES_LEVEL } from '../../base/feature-levels.js';
 import type { Disk } from '../../platform/files/disk.js';
 import { scratchDirectory } from '../../platform/files/scratch-file.js';
 import type { Variables } from '../backup/bucket.js';
@@ -89,6 +89,12 @@ export interface RestoreReport {
   readonly plain: Pick<ForeignData, 'description' | 'why'> | null;
 }
 
+/**
+ * Older data is raised only this far. The node that opens it raises it further, and gives key rules
+ * to its queues and secrets (server/key-adoption.ts).
+ */
+const RESTORED_LEVEL_MIN = KEY_RULES_LEVEL - 1;
+
 /** Made by mkfs in the root of a file system. */
 const LOST_AND_FOUND = 'lost+found';
 
@@ -112,7 +118,7 @@ async function restoreWith(machine: Machine, options: RestoreOptions): Promise<R
   options.checkEnd?.({ last, lostTail, endsEarly: loaded.endsEarly });
   const { slots } = machine;
   // This comes first: at older levels, disowning the slots discards a complete incoming migration.
-  if (machine.level < FLOOR_LEVEL) machine.beginCluster(FLOOR_LEVEL);
+  if (machine.level < RESTORED_LEVEL_MIN) machine.beginCluster(RESTORED_LEVEL_MIN);
   machine.feeds.reportRollback(Math.max(machine.time, options.platform.clock.now()), null);
   if (options.alone === true) slots.standAlone();
   else slots.disown();

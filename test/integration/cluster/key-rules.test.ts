@@ -1,20 +1,23 @@
 // KEYRULES: who may declare what, which keys are reserved, the report, and how the rules reach
 // other shards and a restored store.
 
+import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { Redis } from 'ioredis';
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
 import { KEY_RULES_LEVEL } from '../../../src/base/feature-levels.js';
 import { isDeclaredByDefault, needsOperator } from '../../../src/base/protocol/key-declarations.js';
 import { markerScript } from '../../../src/base/protocol/marker-scripts.js';
-import type { KeyRulesReport } from '../../../src/base/reports/inspection.js';
+import type { KeyMemoryReport, KeyRulesReport } from '../../../src/base/reports/inspection.js';
 import { connectStore } from '../../../src/client/connection/connect-store.js';
 import { Locks } from '../../../src/client/coordination/locks.js';
 import { JobQueue, RedisJobStore } from '../../../src/client/jobs/jobs.js';
 import { RateLimiter } from '../../../src/client/limits/rate-limiter.js';
+import { aclFile } from '../../../src/deploy/init/templates.js';
 import { nodeDeclarations } from '../../../src/mail/keys.js';
 import { startNode, testYaml } from '../../e2e/smtp/node.js';
 import { type Daemon, startAlone } from '../../harness/daemon.js';
+import { LoneMachine } from '../../harness/lone-machine.js';
 import { ask } from '../../harness/resp-client.js';
 import { keyIn } from '../../harness/shards.js';
 import { temporaryDirectory } from '../../harness/temporary-directory.js';
@@ -97,6 +100,24 @@ it('a user declares only what it may write, and reserves only what its patterns 
   expect(await declaredAt(daemon, 's')).toEqual(expected);
 });
 
+it('a declaration needs a write command, in the selector and the database of its pattern', async () => {
+  const declare = async (name: string, rights: string, db = 0): Promise<unknown> => {
+    await ask(daemon.port, `ACL SETUSER ${name} on >pw ${rights}`);
+    const login = { username: name, password: 'pw', db, enableReadyCheck: false };
+    const redis = new Redis({ port: daemon.port, ...login });
+    onTestFinished(() => redis.disconnect());
+    return redis.call('KEYRULES', 'DECLARE', 'KEPT', `${name}:`).catch(String);
+  };
+  const basics = '+@scripting +@connection';
+  const refused = expect.stringContaining('NOPERM');
+  expect(await declare('reader', '~* +@all -@write')).toEqual(refused);
+  expect(await declare('flusher', `~* ${basics} +flushdb`)).toEqual(refused);
+  expect(await declare('split', `~* ${basics} (~other:* +set)`)).toEqual(refused);
+  expect(await declare('blog', '~* +@all db=1')).toEqual(refused);
+  expect(await declare('blog', '', 1)).toBe(1);
+  expect(await declare('counter', `${basics} (%W~counter:* +incr)`)).toBe(1);
+});
+
 it('only an operator can exempt or hide keys that are not named as in the libraries', async () => {
   const user = await userWith('wide', '~wide:*');
   for (const kind of ['QUEUE', 'QUEUE-KEY', 'LIMITS', 'RESERVED']) {
@@ -174,11 +195,22 @@ it("a mail node with the manual's ACL declares its namespace; the default needs 
   expect(uncovered).toEqual([]);
 });
 
+it("init's mail user may declare every key of another namespace that its patterns cover", async () => {
+  const [, line] = aclFile({ default: 'unused', smtp: 'pw' }).split('\n');
+  await ask(daemon.port, line!.replace('user smtp', 'ACL SETUSER deployed'));
+  const redis = new Redis({ port: daemon.port, username: 'deployed', password: 'pw' });
+  onTestFinished(() => redis.disconnect());
+  const declarations = nodeDeclarations('helios:mail:two:', 'elemta:ratelimit:two:');
+  await redis.call('KEYRULES', 'DECLARE', ...declarations.flat());
+  expect(await declaredAt(daemon, 'helios:mail:two:')).toContain('queue helios:mail:two:{q}:');
+});
+
 it('helios-cli shows rules that match nothing or are hidden, and refuses a pattern', async () => {
   const node = await startOwn();
   await ask(node.port, 'CONFIG SET maxmemory 10mb maxmemory-policy allkeys-lru');
-  await ask(node.port, 'MSET page:1 a img:big:1 b order:1 c x:{cluster}:lock:a d');
-  const cache = 'page: pgae: img: helios:jobs:x x:';
+  await ask(node.port, 'MSET page:1 a img:big:1 b order:1 c helios:mail:grey:1 d');
+  await ask(node.port, 'HSET x:{mail}:counts enqueued 1');
+  const cache = 'page: pgae: img: helios:jobs:x x: helios:mail:grey:';
   const { out } = await at(node, 'key-rules', 'set', '--cache', cache, '--kept', 'img:big:');
   const lines = out.split('\n').map((line) =>
     line
@@ -187,14 +219,16 @@ it('helios-cli shows rules that match nothing or are hidden, and refuses a patte
       .trim(),
   );
   expect(lines.slice(1).filter(Boolean)).toEqual([
-    'page: cache setting 1',
-    'pgae: cache setting 0 matches no key',
-    'img: cache setting 0 hidden by other rules',
-    'helios:jobs:x cache setting 0 hidden by other rules',
-    'x: cache setting 0 hidden by other rules',
-    'img:big: kept setting 1',
-    '(undeclared library keys) kept undeclared 1',
-    '(all other keys) kept none 1',
+    'page: cache setting 1 1',
+    'pgae: cache setting 0 0 matches no key',
+    'img: cache setting 0 0 hidden by other rules',
+    'helios:jobs:x cache setting 0 0 hidden by other rules',
+    'x: cache setting 0 0 hidden by other rules',
+    'helios:mail:grey: cache setting 1 1',
+    'img:big: kept setting 1 0',
+    '(undeclared library keys) kept undeclared 1 0',
+    '(all other keys) kept none 1 0',
+    'Above 10 MB, the policy allkeys-lru evicts keys.',
   ]);
   expect(await at(node, 'key-rules', 'set', '--cache', 'page:*')).toMatchObject({
     code: 1,
@@ -209,12 +243,45 @@ it('helios-cli shows a cache rule that maxmemory or its policy leaves without ef
   const idleRules = async (maxmemory: string, policy: string): Promise<string[]> => {
     await ask(node.port, `CONFIG SET maxmemory ${maxmemory} maxmemory-policy ${policy}`);
     const { out } = await at(node, 'key-rules', 'list');
-    return out.match(/^\w+:(?=.*not evicted)/gm) ?? [];
+    return out.match(/^\w+:(?= +inactive .*not evicted)/gm) ?? [];
   };
   expect(await idleRules('0', 'allkeys-lru')).toEqual(['page:', 'temp:']);
   expect(await idleRules('10mb', 'noeviction')).toEqual(['page:', 'temp:']);
   expect(await idleRules('10mb', 'volatile-lru')).toEqual(['page:']);
   expect(await idleRules('10mb', 'allkeys-lru')).toEqual([]);
+});
+
+it('helios-cli calls no key a cache that the policy cannot evict', async () => {
+  const node = await startOwn();
+  await ask(node.port, 'SET order:1 a');
+  await ask(node.port, 'SET page:1 a EX 3600');
+  const listing = async (policy: string): Promise<string> => {
+    await ask(node.port, `CONFIG SET maxmemory 10mb maxmemory-policy ${policy}`);
+    return (await at(node, 'key-rules', 'list')).out.replace(/\s+/g, ' ');
+  };
+  expect(await listing('noeviction')).toMatch(/keys\) kept none 2 0 .* policy is noeviction/);
+  expect(await listing('volatile-lru')).toMatch(/keys\) partly cache none 2 1 .* have a TTL/);
+  expect(await listing('allkeys-lfu')).toMatch(/keys\) cache none 2 2 .* allkeys-lfu/);
+});
+
+it("rules on an application's keys hide them from neither a restore nor the dashboard", async () => {
+  const backups = temporaryDirectory();
+  const node = await startOwn();
+  const rules = 'KEPT order: KEPT-KEY plan QUEUE bull:{mail}: QUEUE own:{a}: QUEUE-KEY own:queues';
+  await ask(node.port, `KEYRULES DECLARE ${rules} RESERVED vault`);
+  await ask(
+    node.port,
+    'MSET order:1 a plan b bull:{mail}:1 c own:{a}:job:1 d own:queues e vault f',
+  );
+  await ask(node.port, 'HSET own:{a}:counts enqueued 1');
+  const { largest } = JSON.parse(await ask(node.port, 'RAFT.USAGE MEMORY')) as KeyMemoryReport;
+  const editable = largest.filter(({ read_only }) => !read_only).map(({ key }) => key);
+  expect(editable.sort()).toEqual(['bull:{mail}:1', 'order:1', 'plan']);
+
+  expect(await at(node, 'backup', 'create', '--to', backups)).toMatchObject({ code: 0 });
+  const other = await startOwn();
+  expect(await at(other, 'restore', '--from', backups, '--match', '*')).toMatchObject({ code: 0 });
+  expect((await ask(other.port, 'KEYS *')).split(',').sort()).toEqual(editable);
 });
 
 it('rules from any shard hold on all shards, and for migrated keys', async () => {
@@ -236,24 +303,21 @@ it('rules from any shard hold on all shards, and for migrated keys', async () =>
   expect(rules.find(({ name }) => name === 'cache:q:')?.keys).toBe(2);
 });
 
-it("a shard's queues and secrets get rules once the shard of slot 0 is upgraded too", async () => {
-  const flags = [`-max-feature-level=${KEY_RULES_LEVEL - 1}`];
-  const first = await startOwn(temporaryDirectory(), flags);
-  const second = await startOwn(temporaryDirectory(), flags);
-  const tag = keyIn(16_000, 16_383);
-  await ask(first.port, `HSET a:{${tag}}:counts enqueued 1`);
-  await ask(first.port, `MSET {${tag}}:proxy-key ${SECRET} b:{${tag}}:proxy-key mine`);
-  await at(first, 'shards', 'add', `127.0.0.1:${second.port}`);
-  expect(await at(first, 'shards', 'rebalance')).toMatchObject({ code: 0 });
-  await ask(second.port, `CONFIG SET max-feature-level ${KEY_RULES_LEVEL}`);
-  await eventually('the second shard has the level', async () =>
-    (await ask(second.port, 'INFO raft')).includes(`raft_feature_level:${KEY_RULES_LEVEL}`),
-  );
-  await ask(first.port, `CONFIG SET max-feature-level ${KEY_RULES_LEVEL}`);
-  await eventually('the first shard has the rules', async () =>
-    (await ask(first.port, 'KEYRULES LIST')).includes('"declared"'),
-  );
-  expect(await declaredAt(first)).toEqual([`queue a:{${tag}}:`, `reserved {${tag}}:proxy-key`]);
+it('the queues and secrets of a backup from before key rules get rules when it is restored', async () => {
+  const old = new LoneMachine();
+  old.raise(KEY_RULES_LEVEL - 1);
+  old.write('HSET', 'a:{mail}:counts', 'enqueued', '1');
+  old.write('MSET', 'a:{cluster}:leader', 'x', 'a:proxy-key', SECRET, 'b:proxy-key', 'mine');
+  const backup = join(temporaryDirectory(), 'dump.rdb');
+  writeFileSync(backup, old.beginSnapshot()().file);
+  const directory = join(temporaryDirectory(), 'new');
+  expect(await cli(['restore', '--from', backup, '--data-dir', directory])).toMatchObject({
+    code: 0,
+  });
+  const restored = await startOwn(directory);
+  await expect
+    .poll(() => declaredAt(restored))
+    .toEqual(['queue a:{cluster}:', 'queue a:{mail}:', 'reserved a:proxy-key']);
 });
 
 it('a restored backup has the rules', async () => {

@@ -6,8 +6,10 @@ import { Queue, Worker } from 'bullmq';
 import { Redis } from 'ioredis';
 import { afterAll, beforeAll, beforeEach, expect, onTestFinished, test } from 'vitest';
 import { type Daemon, startAlone } from '../../harness/daemon.js';
+import { ask } from '../../harness/resp-client.js';
 import { temporaryDirectory } from '../../harness/temporary-directory.js';
 import { eventually, until } from '../../harness/waiting.js';
+import { at } from '../cli/run-cli.js';
 
 const PAYLOAD = 'x'.repeat(20_000);
 
@@ -42,29 +44,26 @@ async function fill(produce: () => Promise<unknown>): Promise<number> {
   throw new Error('the producer was never refused');
 }
 
-test('BullMQ takes jobs, renews locks, reports progress and recovers stalled jobs', async () => {
+test('at the hard limit, BullMQ gets jobs once its queue is declared, and then drains it', async () => {
   const connection = { host: '127.0.0.1', port: server.port };
   const queue = new Queue('reports', { connection });
   onTestFinished(() => queue.close());
-  const count = await fill(() => queue.add('report', PAYLOAD));
+  const count = await fill(() => queue.add('report', PAYLOAD, { removeOnComplete: true }));
 
   const crashed = new Worker('reports', null, { connection });
+  await expect(crashed.getNextJob('token')).rejects.toThrow('OOM');
+  const { out } = await at(server, 'doctor');
+  const [advice] = /KEYRULES DECLARE QUEUE bull:NAME:/.exec(out.replace(/\s+/g, ' '))!;
+  await ask(server.port, advice.replace('NAME', 'reports'));
   const abandoned = await crashed.getNextJob('token');
   expect(await abandoned!.extendLock('token', 1)).toBe(1);
   await crashed.close(true);
 
-  // Completed jobs are kept, so the store stays full throughout.
   let completed = 0;
-  const worker = new Worker('reports', (job) => job.updateProgress(50), {
-    connection,
-    stalledInterval: 100,
-  });
+  const worker = new Worker('reports', async () => {}, { connection, stalledInterval: 100 });
   onTestFinished(() => worker.close(true));
   worker.on('completed', () => completed++);
   await until(() => completed === count);
-  await expect(queue.add('report', 'small')).rejects.toThrow('OOM');
-
-  await queue.clean(0, 0, 'completed');
   await queue.add('report', PAYLOAD);
 });
 

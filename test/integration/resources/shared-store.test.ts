@@ -13,6 +13,7 @@ import { HAS_REDIS, RedisServer } from '../../harness/redis-server.js';
 import { ask } from '../../harness/resp-client.js';
 import { temporaryDirectory } from '../../harness/temporary-directory.js';
 import { eventually } from '../../harness/waiting.js';
+import { at } from '../cli/run-cli.js';
 
 const MAXMEMORY = 2 * 2 ** 20;
 const ENTRY = 'x'.repeat(10_000);
@@ -80,8 +81,8 @@ test('a cache that writes ten times maxmemory evicts nothing else, through a fai
   await eventually('BullMQ has run every job', () => done.size === JOBS);
 });
 
-test('a flood of counters is evicted after the cache, and leaves room for a queue', async () => {
-  const { ports } = await startCluster(1, '-maxmemory=1mb', '-cache-prefixes=cache:');
+test('without cache prefixes, a flood of limits is evicted after the cache, and leaves room for a queue', async () => {
+  const { ports } = await startCluster(1, '-maxmemory=1mb');
   const redis = connect(ports[0]!);
   const store = new RedisJobStore(redis);
   const limiter = new RateLimiter(store, 'api', { max: 5, perMs: HOUR_MS, prefix: 'shop:' });
@@ -97,6 +98,44 @@ test('a flood of counters is evicted after the cache, and leaves room for a queu
   const queue = new JobQueue(store, 'invoices');
   for (let n = 0; n < 10; n++) await queue.enqueue({ payload: ENTRY });
   expect(await queue.lease({ max: 100 })).toHaveLength(10);
+});
+
+test('with cache prefixes, a lockout holds during a backlog and after it', async () => {
+  const { ports } = await startCluster(1, '-maxmemory=1mb', '-cache-prefixes=cache:');
+  const redis = connect(ports[0]!);
+  const limit = { max: 1, perMs: HOUR_MS, lockoutMs: HOUR_MS, timeoutMs: 30_000 };
+  const isAllowed = async (): Promise<boolean> => {
+    const logins = new RateLimiter(new RedisJobStore(connect(ports[0]!)), 'logins', limit);
+    return (await logins.take('ann')).allowed;
+  };
+  expect([await isAllowed(), await isAllowed()]).toEqual([true, false]);
+  const fill = async (): Promise<void> => {
+    for (let n = 0; n < 200; n++) await redis.rpush('backlog', ENTRY.repeat(20));
+  };
+  await expect(fill()).rejects.toThrow('OOM');
+  expect(await isAllowed()).toBe(false);
+  await redis.del('backlog');
+  expect(await isAllowed()).toBe(false);
+});
+
+test('doctor and INFO show a backlog that has nearly displaced a warm cache', async () => {
+  const { daemons } = await startCluster(1, `-maxmemory=${MAXMEMORY}`, '-cache-prefixes=cache:');
+  const node = daemons[0]!;
+  const redis = connect(node.port);
+  const keptShare = async (): Promise<number> =>
+    Number(/used_memory_kept:(\d+)/.exec(await redis.info('memory'))![1]) / MAXMEMORY;
+  const addBacklog = async (share: number): Promise<void> => {
+    for (let n = 0; n * ENTRY.length < share * MAXMEMORY; n++) await redis.rpush('backlog', ENTRY);
+  };
+  await writeCache(redis, 'warm', 2 * MAXMEMORY);
+  await addBacklog(0.5);
+  await expect.poll(keptShare).toBeCloseTo(0.5, 1);
+  expect((await at(node, 'doctor')).out).not.toContain('evict');
+  await addBacklog(0.44);
+  await expect.poll(keptShare).toBeCloseTo(0.95, 1);
+  expect((await at(node, 'doctor')).out).toContain('keys that allkeys-lru cannot evict take');
+  await redis.del('backlog');
+  await expect.poll(keptShare).toBe(0);
 });
 
 test('writes get -OOM when only kept keys are left', async () => {

@@ -130,12 +130,15 @@ tests:
   - name: memory, data and disks
     interval: 1m
     input_series:
-      - {series: 'redis_memory_used_bytes{job="helios", instance="a"}', values: "95x90"}
+      - {series: 'helios_kept_bytes{job="helios", instance="a"}', values: "95x90"}
+      - {series: 'helios_dataset_bytes{job="helios", instance="cache"}', values: "100x90"}
+      - {series: 'helios_kept_bytes{job="helios", instance="cache"}', values: "10x90"}
+      - {series: 'redis_memory_max_bytes{job="helios", instance="cache"}', values: "100x90"}
+      - {series: 'helios_memory_capacity_bytes{job="helios", instance="cache"}', values: "100x90"}
       - {series: 'redis_memory_max_bytes{job="helios", instance="a"}', values: "100x90"}
-      - {series: 'redis_memory_used_bytes{job="helios", instance="no-limit"}', values: "95x90"}
+      - {series: 'helios_kept_bytes{job="helios", instance="no-limit"}', values: "95x90"}
       - {series: 'redis_memory_max_bytes{job="helios", instance="no-limit"}', values: "0x90"}
       - {series: 'helios_quarantined{job="helios", instance="a"}', values: "1x90"}
-      - {series: 'helios_dataset_bytes{job="helios", instance="a"}', values: "85x90"}
       - {series: 'helios_memory_capacity_bytes{job="helios", instance="a"}', values: "100x90"}
       - {series: 'helios_memory_full{job="helios", instance="a"}', values: "1x90"}
       - {series: 'helios_disk_low{job="helios", instance="a"}', values: "1x90"}
@@ -156,12 +159,12 @@ tests:
         alertname: HeliosMemoryNearLimit
         exp_alerts:
           - exp_labels: {job: helios, instance: a, severity: warning}
-            exp_annotations: {summary: a uses 95% of maxmemory}
+            exp_annotations: {summary: a uses 95% of maxmemory for keys that it cannot evict}
       - eval_time: 10m
         alertname: HeliosMemoryNearCapacity
         exp_alerts:
           - exp_labels: {job: helios, instance: a, severity: warning}
-            exp_annotations: {summary: a uses 85% of its memory capacity}
+            exp_annotations: {summary: a uses 95% of its memory capacity for keys that it cannot evict}
       - eval_time: 10m
         alertname: HeliosDiskLow
         exp_alerts:

@@ -38,6 +38,7 @@ export const MAY_IMPORT: Readonly<Record<string, string>> = {
     store/machine/payload store/machine/acl/users store/machine/pops/ store/machine/replay/
     store/machine/sharding/
     store/machine/subscriber-table store/machine/key-rules store/machine/declared-rules
+    store/machine/library-keys
     store/storage/rdb/migrated-value store/replica/group store/backup store/settings ${SHARED}`,
   'store/metrics': `store/server/server store/server/info/process store/server/info/sections
     store/server/sharding/cluster-view store/replica/group service base platform observe`,
@@ -94,7 +95,8 @@ const EXCEPTIONS: Readonly<Record<string, string>> = {
   // Restores a backup without a node.
   'cli/restore/': `store/platform store/offline
     store/server/commands/registry store/storage/storage-errors store/storage/rdb/dump
-    store/keyspace store/machine/machine store/machine/replay/protected-keys`,
+    store/keyspace store/machine/machine store/machine/library-keys
+    store/machine/replay/protected-keys`,
   // Reads mail data from a loaded backup.
   'mail/cli/restore/': 'store/keyspace store/commands/keys/flushed-lists',
   // Marks a data directory as unfinished while it copies a restore to a host.

@@ -5,6 +5,7 @@ import { NULL_ARRAY, type Reply } from '../../resp/reply.js';
 import { type PopRequest, parsePop, updateOrDelete } from '../collection-arguments.js';
 import { asPopFrom, LIST_POPS } from '../effects.js';
 import { SYNTAX } from '../errors.js';
+import { admitsMove } from '../full-store.js';
 import { countedKeys, key } from '../key-specifications.js';
 import { type Args, type Command, type CommandContext, rowsOf } from '../spec.js';
 import { editList } from '../typed-lookup.js';
@@ -97,13 +98,13 @@ const row = rowsOf('list');
 export const listMoveCommands: readonly Command[] = [
   row('lmove', 5, ['write', 'denyoom'], lmove, {
     keys: [key(1, 'RW access delete'), key(2, 'RW insert')],
-    consumes: () => true,
+    consumes: admitsMove,
     pops: true,
     docs: ['6.2.0', 'O(1)', 'Moves an element from an end of a list to an end of another.'],
   }),
   row('rpoplpush', 3, ['write', 'denyoom'], rpoplpush, {
     keys: [key(1, 'RW access delete'), key(2, 'RW insert')],
-    consumes: () => true,
+    consumes: admitsMove,
     pops: true,
     docs: ['1.2.0', 'O(1)', 'Moves an element from a tail to the head of another list.'],
   }),

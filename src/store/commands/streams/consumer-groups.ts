@@ -157,13 +157,13 @@ export const streamGroupCommands: readonly Command[] = [
   row('xgroup|create', -5, ['write', 'denyoom'], xgroupCreate, {
     allowedOnFeed: true,
     keys: [key(2, 'RW insert')],
-    consumes: (args, db, now) => db.has(args[2]!, now),
+    consumes: ({ db, now }, args) => db.has(args[2]!, now),
     docs: ['5.0.0', 'O(1)', 'Creates a consumer group that reads entries after an id.'],
   }),
   row('xgroup|createconsumer', 5, ['write', 'denyoom'], xgroupCreateConsumer, {
     allowedOnFeed: true,
     keys: [key(2, 'RW insert')],
-    consumes: (args, db, now) => db.has(args[2]!, now),
+    consumes: ({ db, now }, args) => db.has(args[2]!, now),
     docs: ['6.2.0', 'O(1)', 'Creates a consumer in a group.'],
   }),
   row('xgroup|delconsumer', 5, ['write'], xgroupDelConsumer, {

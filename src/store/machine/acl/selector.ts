@@ -150,6 +150,13 @@ export class Selector {
     return this.#allowsPrefix(prefix, READ);
   }
 
+  /** True if the selector allows the database, and at least one command that writes a key. */
+  writesIn(db: number): boolean {
+    const writesKeys = (command: Command): boolean =>
+      command.keys.length > 0 && this.allowsCommand(command);
+    return this.allowsDatabase(db) && this.#catalogue.inCategory('write').some(writesKeys);
+  }
+
   writesPrefix(prefix: string): boolean {
     return this.#allowsPrefix(prefix, WRITE);
   }

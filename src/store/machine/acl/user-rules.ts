@@ -198,12 +198,12 @@ class RestrictedPermissions implements Permissions {
     );
   }
 
-  writesPrefix(prefix: string): boolean {
-    return this.#selectors.some((each) => each.writesPrefix(prefix));
+  writesPrefix(prefix: string, db: number): boolean {
+    return this.#selectors.some((each) => each.writesPrefix(prefix) && each.writesIn(db));
   }
 
-  writesKey(key: string, asReserved: boolean): boolean {
-    return this.#selectors.some((each) => each.writesKey(key, asReserved));
+  writesKey(key: string, db: number, asReserved: boolean): boolean {
+    return this.#selectors.some((each) => each.writesKey(key, asReserved) && each.writesIn(db));
   }
 
   hides(key: string): boolean {

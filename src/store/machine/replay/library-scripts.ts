@@ -8,7 +8,7 @@ export function isQueueScriptKey(firstKey: string): boolean {
   return QUEUE_SCRIPT_KEY.test(firstKey);
 }
 
-/** This also holds at later levels, for the rate limiters of 0.12.0, which declare nothing. */
+/** This holds below DECLARED_LIMITS_LEVEL. */
 export function isLimitStep(firstKey: string): boolean {
   return LIMIT_STEP_KEY.test(firstKey);
 }

@@ -1,6 +1,6 @@
 // Recognizes the job queues, mail queues and coordination keys of programs up to 0.12.0, which
-// declare nothing. base/protocol/queue-rules.ts describes their layout. Such keys are never
-// evicted, in spite of any key rule, and their scripts are exempt like those of a declared queue.
+// declare nothing. base/protocol/queue-rules.ts describes their layout. Such keys are kept
+// (server/eviction/evictable-keys.ts), and their scripts are exempt like those of a declared queue.
 // The answer depends on other keys, so ask just before using it. `drains` runs in `apply`.
 
 import type { KeyDeclaration } from '../../../base/protocol/key-declarations.js';
@@ -40,6 +40,13 @@ export class ProtectedKeys {
   has(key: string): boolean {
     if (this.declarationOf(key) !== null) return true;
     return taggedPrefixes(key).some(({ length }) => JOB_PART.test(key.slice(length)));
+  }
+
+  /** Unlike `has`, this needs the queue's counts or settings, and trusts no name. */
+  isOfExistingQueue(key: string): boolean {
+    const exists = (start: string): boolean =>
+      this.#hasJobCounts(start) || this.#hasSettings(start);
+    return taggedPrefixes(key).some(exists) || this.#isQueueList(key);
   }
 
   /** What a later version of the key's program declares for it. Null for other keys. */

@@ -10,7 +10,7 @@ import {
 } from '../../../base/protocol/key-declarations.js';
 import { settledWithin } from '../../../platform/time/deadline.js';
 import { SYNTAX } from '../../commands/errors.js';
-import type { Args, Permissions } from '../../commands/spec.js';
+import type { Args } from '../../commands/spec.js';
 import { DECLARED_NAME_BYTES_MAX, declareCommand, forgetCommand } from '../../machine/key-rules.js';
 import { ErrorReply } from '../../resp/reply.js';
 import type { Client } from '../client.js';
@@ -30,7 +30,7 @@ const DECLARATIONS_PER_CALL_MAX = 32;
 const DECLARE_WAIT_MS = 500;
 const STILL_PENDING = new ErrorReply('UNKNOWN outcome: the declaration is not confirmed yet');
 const NOT_WRITABLE = new ErrorReply(
-  'NOPERM a user can declare only keys that its patterns let it write',
+  'NOPERM a user can declare only keys that it may write in its selected database',
 );
 const NOT_OF_A_LIBRARY = new ErrorReply(
   'NOPERM this kind of rule needs a name as the libraries use it, or permission for KEYRULES FORGET',
@@ -54,14 +54,14 @@ function parseDeclarations(args: Args): KeyDeclaration[] {
 /** Null if the user may make the declaration. */
 function denialOf(
   { commands }: Server,
-  permissions: Permissions | null,
+  { user: { permissions }, db }: Client,
   declaration: KeyDeclaration,
 ): ErrorReply | null {
   if (permissions === null) return null;
   const [kind, name] = declaration;
   const mayWrite = isPrefixKind(kind)
-    ? permissions.writesPrefix(name)
-    : permissions.writesKey(name, kind === 'reserved');
+    ? permissions.writesPrefix(name, db)
+    : permissions.writesKey(name, db, kind === 'reserved');
   if (!mayWrite) return NOT_WRITABLE;
   const isOperator = permissions.allowsCommand(commands.get('keyrules|forget')!);
   return needsOperator(declaration) && !isOperator ? NOT_OF_A_LIBRARY : null;
@@ -73,15 +73,14 @@ function denialOf(
  */
 function declare(client: Client, args: Args, server: Server): ServerResult {
   const { machine, growthRefusal } = server.group;
-  const { permissions, number } = client.user;
   const added = parseDeclarations(args).filter((each) => !machine.settings.keyRules.has(each));
-  const denials = added.map((each) => denialOf(server, permissions, each));
+  const denials = added.map((each) => denialOf(server, client, each));
   const allowed = added.filter((_, at) => denials[at] === null);
   const outcome = denials.find((denial) => denial !== null) ?? added.length;
   if (allowed.length === 0) return outcome;
   if (growthRefusal !== null) return growthRefusal;
   // The node writes the change in its own name, because the user need not have CONFIG SET.
-  const change = writeOwnChange(server, declareCommand(allowed, number));
+  const change = writeOwnChange(server, declareCommand(allowed, client.user.number));
   const reply = settledWithin(server.clock, change, DECLARE_WAIT_MS).then(async (isSettled) => {
     const result = isSettled ? await change : STILL_PENDING;
     return result instanceof ErrorReply ? result : outcome;

@@ -54,7 +54,7 @@ export class Monitor {
   }
 
   #show(command: Command | null, args: readonly string[], db: number, by: string): void {
-    const shown = redact(command, args, this.#server.group.machine.privileges.isHiddenInLogs);
+    const shown = redact(command, args, this.#server.group.machine.privileges.isReserved);
     const line = new SimpleString(monitorLine(shown, db, by, this.#server));
     for (const watcher of this.#watchers) watcher.push(line);
   }

@@ -17,6 +17,8 @@ import { InternalWrite } from '../internal-write.js';
 import type { Server } from '../server.js';
 import type { Settings } from '../settings/settings.js';
 import { AccessStamps } from './access-stamps.js';
+import { evictionClasses, evictionScope } from './evictable-keys.js';
+import { KeptMemoryEstimator } from './kept-memory.js';
 import { SharedReads } from './shared-reads.js';
 import { type Victim, type VictimRules, VictimSelector } from './victims.js';
 import { WriteBackpressure } from './write-backpressure.js';
@@ -30,6 +32,7 @@ export class MemoryPolicy {
   readonly #settings: Settings;
   readonly #accessStamps: AccessStamps;
   readonly #sharedReads: SharedReads;
+  readonly #keptMemory: KeptMemoryEstimator;
   /** For cache keys, and then for counters. */
   readonly #selectors: readonly VictimSelector[];
   /** The first selector that has found evictable keys. */
@@ -50,9 +53,13 @@ export class MemoryPolicy {
     this.#settings = server.settings;
     this.#accessStamps = new AccessStamps(rng);
     this.#sharedReads = new SharedReads(server, this.#accessStamps);
-    const { keyRules } = server.group.machine.settings;
+    this.#keptMemory = new KeptMemoryEstimator(server, rng);
     this.#selectors = ['cache', 'counter'].map(
-      (wanted) => new VictimSelector(rng, (key) => keyRules.evictionClassOf(key) === wanted),
+      (wanted) =>
+        new VictimSelector(rng, (database) => {
+          const classOf = evictionClasses(server.group.machine, database);
+          return (key) => classOf(key) === wanted;
+        }),
     );
     this.#victimSelector = this.#selectors[0]!;
     this.#backpressure = new WriteBackpressure(server);
@@ -89,13 +96,15 @@ export class MemoryPolicy {
     };
     for (const selector of this.#selectors) selector.rules = rules;
     this.#backpressure.restart();
+    this.#keptMemory.tick();
     this.check();
   }
 
-  /** Updates the stamps and their clock; to be called at least once a second. */
+  /** Updates the stamps, their clock and the kept memory; to be called at least once a second. */
   tick(): void {
     this.#accessStamps.seconds = Math.floor(this.#group.now() / 1000);
     this.#sharedReads.poll();
+    this.#keptMemory.tick();
   }
 
   /** To be called after entries were applied. */
@@ -125,8 +134,8 @@ export class MemoryPolicy {
 
   /** A hard limit that has dropped below the data, as on a smaller machine, evicts nothing. */
   #mayEvict(bytes: number): boolean {
-    const { maxmemory, maxmemoryPolicy } = this.#settings.values;
-    if (maxmemory === 0 || maxmemoryPolicy === 'noeviction') return false;
+    if (evictionScope(this.#server) === 'none') return false;
+    const { maxmemory } = this.#settings.values;
     const { hardLimit } = this.#group.capacities;
     // The same holds for a disk limit that has dropped far below the mail queue.
     const spilled = bytes - this.#group.machine.keyspace.total.memoryBytes(Infinity);
@@ -170,8 +179,6 @@ export class MemoryPolicy {
     if (basis !== this.#evictabilityBasis) for (const each of this.#selectors) each.reconsider();
     this.#evictabilityBasis = basis;
     for (const selector of this.#selectors) {
-      selector.isElsewhere = isElsewhere;
-      selector.isOnOtherShard = this.#group.machine.slots.isOnOtherShard;
       this.#victimSelector = selector;
       const found = selector.evictable(candidates);
       if (found.length > 0) return found;

@@ -5,7 +5,7 @@ import { effectiveMaxmemory } from '../info/memory-limit.js';
 import type { Server } from '../server.js';
 
 const NEARLY_FULL_SHARE = 0.8;
-/** Warnings repeat only after the data has dropped below this share of the limit. */
+/** Warnings repeat only after the kept data has dropped below this share of the limit. */
 const RECOVERED_SHARE = 0.7;
 
 export class MemoryWarnings {
@@ -39,10 +39,10 @@ export class MemoryWarnings {
 
   #checkData(): void {
     const { group, settings } = this.#server;
-    const { maxmemory, maxmemoryPolicy } = settings.values;
+    const { maxmemory } = settings.values;
     const { bytes, externalBytes, diskLimit } = group.machine.keyspace;
     const limit = effectiveMaxmemory(this.#server);
-    const evicts = maxmemory > 0 && maxmemoryPolicy !== 'noeviction';
+    const kept = Math.min(bytes, this.#server.instruments.keptBytesMax);
     const remedy = limit === maxmemory ? 'raise maxmemory' : 'give the smallest voter more memory';
     const exceedsDisk = diskLimit > 0 && externalBytes > diskLimit;
     const cause = exceedsDisk
@@ -53,10 +53,10 @@ export class MemoryWarnings {
       if (this.#lastWarning === 'full') return;
       this.#logger.warn('Memory is full; writes that add data are refused', fields);
       this.#lastWarning = 'full';
-    } else if (this.#lastWarning === 'nothing' && !evicts && bytes > NEARLY_FULL_SHARE * limit) {
+    } else if (this.#lastWarning === 'nothing' && kept > NEARLY_FULL_SHARE * limit) {
       this.#logger.warn('Memory is nearly full', fields);
       this.#lastWarning = 'nearly full';
-    } else if (this.#lastWarning !== 'nothing' && bytes < RECOVERED_SHARE * limit) {
+    } else if (this.#lastWarning !== 'nothing' && kept < RECOVERED_SHARE * limit) {
       this.#logger.info('Memory use is back to normal', { bytes, limit });
       this.#lastWarning = 'nothing';
     }

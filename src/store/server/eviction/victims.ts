@@ -4,12 +4,12 @@
 // Every evictable key of every database is equally likely to be sampled. Other keys drop out of
 // the sampling when they are first drawn (keyspace/candidate-slots.ts).
 
+import type { KeyPredicate } from '../../../base/protocol/queue-rules.js';
 import type { Rng } from '../../base/rng.js';
 import { CandidateSlots } from '../../keyspace/candidate-slots.js';
 import type { Database } from '../../keyspace/database.js';
 import type { KeyTable } from '../../keyspace/key-table.js';
 import { DATABASE_COUNT } from '../../keyspace/keyspace.js';
-import { ProtectedKeys } from '../../machine/replay/protected-keys.js';
 
 const KEYS_PER_ROUND = 16;
 /** Slots drawn in one call of `choose`, and of `evictable`. Each takes a few milliseconds. */
@@ -66,12 +66,8 @@ type SlotTest = (slot: number) => boolean;
 
 export class VictimSelector {
   rules: VictimRules = { samples: 5, volatile: false, score: () => 0 };
-  /** True for keys of other shards, which are never evicted. Null if there are none. */
-  isElsewhere: ((key: string) => boolean) | null = null;
-  /** True for any name in another shard's slots, whether or not such a key is stored here. */
-  isOnOtherShard: ((key: string) => boolean) | null = null;
-  /** True for the keys that the key rules offer to this selector. */
-  readonly #isCandidate: (key: string) => boolean;
+  /** The keys that this selector may evict. A predicate is valid until the next write. */
+  readonly #offeredIn: (database: Database) => KeyPredicate;
   readonly #rng: Rng;
   /** Slots whose keys were chosen and not released yet. */
   readonly #pendingIds = new Set<number>();
@@ -79,8 +75,8 @@ export class VictimSelector {
   #epoch = 0;
   readonly #states = new WeakMap<KeyTable, TableState>();
 
-  constructor(rng: Rng, isCandidate: (key: string) => boolean = () => true) {
-    this.#isCandidate = isCandidate;
+  constructor(rng: Rng, offeredIn: (database: Database) => KeyPredicate) {
+    this.#offeredIn = offeredIn;
     this.#rng = rng;
   }
 
@@ -207,13 +203,8 @@ export class VictimSelector {
   /** Tells whether the key in a slot may be evicted. Valid until the next write. */
   #evictabilityTest(database: Database): SlotTest {
     const { table } = database;
-    const protectedKeys = new ProtectedKeys(table, this.isOnOtherShard);
-    return (slot) => {
-      if (!this.#suitsPolicy(table, slot)) return false;
-      const key = table.keyAt(slot)!;
-      const isOffered = this.#isCandidate(key) && !this.isElsewhere?.(key);
-      return isOffered && !protectedKeys.has(key) && !database.isPinned(key);
-    };
+    const isOffered = this.#offeredIn(database);
+    return (slot) => this.#suitsPolicy(table, slot) && isOffered(table.keyAt(slot)!);
   }
 
   /** Inserts a key into the sorted candidates, unless it scores too low or is already chosen. */

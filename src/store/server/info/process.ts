@@ -172,6 +172,7 @@ export function memoryFields(server: Server): InfoField[] {
     ['used_memory_startup', 0],
     ['used_memory_dataset', used],
     ['used_memory_dataset_perc', percentOf(used, used)],
+    ['used_memory_kept', Math.min(used, instruments.keptBytesMax)],
     ['allocator_allocated', allocated],
     ['allocator_active', active],
     ['allocator_resident', rss],

@@ -111,7 +111,8 @@ export async function clusterKeyRules(viewer: Viewer): Promise<KeyRulesReport> {
       overruled: a.overruled || b.overruled,
     }),
   );
-  return { rules, missing };
+  const { maxmemory, maxmemoryPolicy } = viewer.server.settings.values;
+  return { rules, missing, eviction: { maxmemory, policy: maxmemoryPolicy } };
 }
 
 export async function clusterCpu(viewer: Viewer, ms: number): Promise<CpuReport> {

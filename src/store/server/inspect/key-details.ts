@@ -3,6 +3,7 @@
 import type { KeySummary, ValuePage } from '../../../base/reports/inspection.js';
 import type { Database } from '../../keyspace/database.js';
 import { typeName } from '../../keyspace/value.js';
+import { libraryKeys } from '../../machine/library-keys.js';
 import { ProtectedKeys } from '../../machine/replay/protected-keys.js';
 import { ErrorReply, type Reply } from '../../resp/reply.js';
 import { InternalWrite } from '../internal-write.js';
@@ -32,6 +33,10 @@ export function summarizeKey(
   const slot = table.find(key);
   const value = table.valueAt(slot)!;
   const expireAt = table.expireAt(slot);
+  const isOfLibrary = libraryKeys(
+    settings.keyRules,
+    new ProtectedKeys(table, slots.isOnOtherShard),
+  );
   return {
     db: index,
     key: formatName(key),
@@ -39,10 +44,7 @@ export function summarizeKey(
     bytes: table.bytesAt(slot),
     length: valueLength(value),
     ttl_ms: expireAt === 0 ? null : Math.max(0, Math.round(expireAt - group.now())),
-    read_only:
-      feeds.isStream(index, key) ||
-      settings.keyRules.declares('kept', key) ||
-      new ProtectedKeys(table, slots.isOnOtherShard).has(key),
+    read_only: feeds.isStream(index, key) || isOfLibrary(key),
   };
 }
 

@@ -3,7 +3,7 @@
 
 import type { KeyRulesReport, RuleUsage } from '../../../base/reports/inspection.js';
 import type { KeyRule } from '../../machine/key-rules.js';
-import { ProtectedKeys } from '../../machine/replay/protected-keys.js';
+import { evictableSlots, evictionScope, keptByLayout } from '../eviction/evictable-keys.js';
 import { formatName } from './byte-text.js';
 import { paced } from './key-scan.js';
 import type { Viewer } from './viewer.js';
@@ -23,21 +23,21 @@ function emptyTally(kind: Tally['kind'], name: string, source: Tally['source']):
 }
 
 export function measureRules({ server }: Viewer): Promise<KeyRulesReport> {
-  const { keyspace, settings, slots } = server.group.machine;
-  const { keyRules } = settings;
-  const { maxmemory, maxmemoryPolicy } = server.settings.values;
-  const evicts = maxmemory > 0 && maxmemoryPolicy !== 'noeviction';
-  const needsTtl = maxmemoryPolicy.startsWith('volatile-');
+  const { machine } = server.group;
+  const { keyspace } = machine;
+  const { keyRules } = machine.settings;
   const tallies = new Map<string, Tally>();
   // The table may be rebuilt between two slices of the scan, so rules are identified by value.
   const tallyOf = ({ kind, name, source }: KeyRule): Tally =>
     tallies.getOrInsertComputed(`${source} ${kind} ${name}`, () => emptyTally(kind, name, source));
   for (const rule of keyRules.rules) {
     const tally = tallyOf(rule);
-    tally.overruled = rule.source === 'setting' && keyRules.ruleOfPrefix(rule.name) !== rule;
+    const canBeHidden = rule.source === 'setting' || rule.kind === 'counters';
+    tally.overruled = canBeHidden && keyRules.ruleOfPrefix(rule.name) !== rule;
   }
   const undeclared = emptyTally('kept', '', 'undeclared');
-  const others = emptyTally(keyRules.unmatchedClass, '', 'none');
+  const keepsOthers = keyRules.hasCachePrefixes || evictionScope(server) === 'none';
+  const others = emptyTally(keepsOthers ? 'kept' : 'cache', '', 'none');
   return paced(server, async (pacer) => {
     for (const db of keyspace.databases) {
       const now = server.group.now();
@@ -46,17 +46,12 @@ export function measureRules({ server }: Viewer): Promise<KeyRulesReport> {
         const key = slot < db.table.slotCount ? db.liveKeyAt(slot, now) : undefined;
         if (key === undefined || keyspace.isElsewhere?.(key)) continue;
         const rule = keyRules.ruleOf(key);
-        const isUndeclared =
-          !keyRules.declares('kept', key) &&
-          new ProtectedKeys(db.table, slots.isOnOtherShard).has(key);
+        const isUndeclared = !keyRules.declares('kept', key) && keptByLayout(machine, db)(key);
         let tally = rule === undefined ? others : tallyOf(rule);
         if (isUndeclared) tally = undeclared;
         tally.keys++;
         tally.bytes += db.table.bytesAt(slot);
-        const suitsPolicy = evicts && (!needsTtl || db.table.expireAt(slot) !== 0);
-        if (suitsPolicy && !isUndeclared && keyRules.evictionClassOf(key) !== 'kept') {
-          tally.evictable++;
-        }
+        if (evictableSlots(server, db)(slot)) tally.evictable++;
         for (const matching of keyRules.operatorRulesOf(key)) {
           if (isUndeclared || matching !== rule) tallyOf(matching).overruled = true;
         }

@@ -69,6 +69,8 @@ export class Instruments {
   memoryPeak: number;
   /** Sampled peak size of the data set, in bytes. */
   dataPeak = 0;
+  /** The data that cannot be evicted (eviction/kept-memory.ts). Infinite if none can be. */
+  keptBytesMax = Number.POSITIVE_INFINITY;
   /** Expiry of the client port's certificate, as Unix time in ms; 0 without TLS. */
   certificateExpiresAt = 0;
   /** The certificates of connected clients, the earliest expiry first. */

@@ -1,8 +1,9 @@
 // What a full store admits: the calls of consumers, but not those of producers.
 
 import { describe, expect, test } from 'vitest';
-import { FULL_STORE_LEVEL } from '../../../../src/base/feature-levels.js';
+import { DECLARED_MOVES_LEVEL, FULL_STORE_LEVEL } from '../../../../src/base/feature-levels.js';
 import { OUT_OF_MEMORY } from '../../../../src/store/commands/errors.js';
+import { declareCommand } from '../../../../src/store/machine/key-rules.js';
 import { OK } from '../../../../src/store/resp/reply.js';
 import { LoneMachine } from '../../../harness/lone-machine.js';
 
@@ -59,6 +60,22 @@ describe('a consumer', () => {
     expect(fullStore().write(...script(...calls))).toBe(1);
     expect(fullStore(MB / 8).write(...script(...calls))).toMatchObject(REFUSED);
   });
+});
+
+test.each([
+  'RPOPLPUSH waiting active',
+  'LMOVE waiting active RIGHT LEFT',
+  'BRPOPLPUSH waiting active 1',
+  'BLMOVE waiting active RIGHT LEFT 1',
+])('a script may run %s only under a rule `queue`, and a client always', (move) => {
+  const store = fullStore(8 * MB, DECLARED_MOVES_LEVEL);
+  const fetch = script(move, 'HSET started b now');
+  store.writeOwn(0, ...declareCommand([['kept', 'wait']], 1));
+  expect(store.write(...fetch)).toMatchObject(REFUSED);
+  expect(store.write(...move.split(' '))).toBe('b');
+  store.writeOwn(0, ...declareCommand([['queue', 'wait']], 1));
+  expect(store.write(...fetch)).toBe(1);
+  expect(store.write('LLEN', 'active')).toBe(2);
 });
 
 test.each([

@@ -2,7 +2,7 @@
 // level of key rules, and from then on by declaration, or by the traces of a program of 0.12.0.
 
 import { describe, expect, it } from 'vitest';
-import { KEY_RULES_LEVEL } from '../../../../src/base/feature-levels.js';
+import { DECLARED_LIMITS_LEVEL, KEY_RULES_LEVEL } from '../../../../src/base/feature-levels.js';
 import type { KeyDeclaration } from '../../../../src/base/protocol/key-declarations.js';
 import { markerScript } from '../../../../src/base/protocol/marker-scripts.js';
 import { declareCommand } from '../../../../src/store/machine/key-rules.js';
@@ -70,6 +70,11 @@ describe('a script', () => {
     expect(exemptionsAt(KEY_RULES_LEVEL - 1, key)).toBe(before);
     expect(exemptionsAt(KEY_RULES_LEVEL, key)).toBe(after);
   });
+});
+
+it("a rate limiter's script is exempt from suspension by its rule, and no longer by its name", () => {
+  expect(isSuspended(DECLARED_LIMITS_LEVEL, 'old:limits:{a}:_step:1')).toBe(true);
+  expect(isSuspended(DECLARED_LIMITS_LEVEL, 'new:limits:{a}:_step:1')).toBe(false);
 });
 
 it("a feed reports an application's proxy-key, but no secret and no reserved key", () => {

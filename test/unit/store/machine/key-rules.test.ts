@@ -36,10 +36,15 @@ it("the longest of the operator's prefixes decides, and a cache prefix keeps all
   expect(classes('c:lock:1', 'bull:1', 'c', 'x:1')).toEqual(['kept', 'kept', 'kept', 'kept']);
 });
 
-it("an operator can keep a library's keys, but cannot make them cache", () => {
-  const { classes, declare } = setUp('cache-prefixes', 'a:{q}:job a:l:x', 'kept-prefixes', 'a:l:y');
-  declare(1, ['kept', 'a:{q}:'], ['counters', 'a:l:'], ['counters', 'a:{q}:j']);
-  expect(classes('a:{q}:job:1', 'a:l:x', 'a:l:y')).toEqual(['kept', 'counter', 'kept']);
+it("an operator can keep a library's keys, and release only its counters", () => {
+  const cache = 'a:{q}:job a:c:x a:limits:{';
+  const { classes, declare } = setUp('cache-prefixes', cache, 'kept-prefixes', 'a:c:xy');
+  declare(1, ['kept', 'a:{q}:'], ['counters', 'a:c:'], ['counters', 'a:{q}:j']);
+  declare(1, ['counters', 'a:limits:{login}:']);
+  declare(2, ['limits', 'a:limits:{']);
+  expect(classes('a:c:x')).toEqual(['counter']);
+  const kept = ['a:{q}:job:1', 'a:c:z', 'a:c:xy', 'a:limits:{login}:ann', 'helios:limits:{a}:1'];
+  expect(classes(...kept)).toEqual(kept.map(() => 'kept'));
 });
 
 it.each(['cache:*', '~cache:', '"cache:"', '[cache:]', 'caché:'])('refuses the prefix %s', (text) =>

@@ -227,8 +227,8 @@ export class Executor {
     result: ServerResult,
   ): void {
     if (command?.audited !== true || result === DEFERRED) return;
-    const { isHiddenInLogs } = this.#server.group.machine.privileges;
-    const shown = redactAction(command, args, result === NO_REPLY ? OK : result, isHiddenInLogs);
+    const { isReserved } = this.#server.group.machine.privileges;
+    const shown = redactAction(command, args, result === NO_REPLY ? OK : result, isReserved);
     this.#server.onAction(client, shown.args, shown.reply);
   }
 
@@ -294,8 +294,8 @@ export class Executor {
     db: number,
   ): void {
     if (entry.skipSlowlog) return;
-    const { isHiddenInLogs } = this.#server.group.machine.privileges;
-    log.note(redact(entry.server ?? entry.data, args, isHiddenInLogs), value, client, this.now, db);
+    const { isReserved } = this.#server.group.machine.privileges;
+    log.note(redact(entry.server ?? entry.data, args, isReserved), value, client, this.now, db);
   }
 
   /** True if the request or the reply reaches its COMMANDLOG threshold. */

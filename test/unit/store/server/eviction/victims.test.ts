@@ -3,9 +3,7 @@
 import { expect, test } from 'vitest';
 import { Rng } from '../../../../../src/store/base/rng.js';
 import type { Database } from '../../../../../src/store/keyspace/database.js';
-import { HashValue } from '../../../../../src/store/keyspace/hash.js';
 import { Keyspace } from '../../../../../src/store/keyspace/keyspace.js';
-import { SetValue } from '../../../../../src/store/keyspace/set.js';
 import {
   type Victim,
   type VictimRules,
@@ -36,8 +34,12 @@ function keysByAge(count: number): Keyspace {
   return keyspace;
 }
 
-function selectorFor(rules: VictimRules): VictimSelector {
-  const selector = new VictimSelector(new Rng(1));
+function selectorOf(isOffered: (key: string) => boolean): VictimSelector {
+  return new VictimSelector(new Rng(1), () => isOffered);
+}
+
+function selectorFor(rules: VictimRules, isOffered = (_key: string) => true): VictimSelector {
+  const selector = selectorOf(isOffered);
   selector.rules = rules;
   return selector;
 }
@@ -119,7 +121,7 @@ test('random eviction takes keys from each database in proportion to its evictab
   const databases = [keyspace.database(0), keyspace.database(1)];
   for (let i = 0; i < 9000; i++) databases[0]!.set(`cache:${i}`, 'value');
   for (let i = 0; i < 20_000; i++) databases[1]!.set(`${i % 20 ? 'kept' : 'cache'}:${i}`, 'value');
-  const selector = new VictimSelector(new Rng(1), (key) => key.startsWith('cache:'));
+  const selector = selectorOf((key) => key.startsWith('cache:'));
   selector.rules = { samples: 1, volatile: false, score: () => 0 };
   const victims = selector.choose(databases, databases[0]!.bytes / 4);
   const share = victims.filter(({ database }) => database.index === 1).length / victims.length;
@@ -129,7 +131,7 @@ test('random eviction takes keys from each database in proportion to its evictab
 test('eviction examines a kept key about once, however many keys it evicts', () => {
   const database = keysByAge(20_000).database(0);
   let examinedKept = 0;
-  const selector = new VictimSelector(new Rng(1), (key) => {
+  const selector = selectorOf((key) => {
     if (!key.startsWith('cache:')) examinedKept++;
     return key.startsWith('cache:');
   });
@@ -171,7 +173,7 @@ test.each<[string, (database: Database) => void]>([
 test('after a change of the rules, eviction finds a newly evictable key at once', () => {
   const database = keysByAge(5000).database(0);
   let offered = '';
-  const selector = new VictimSelector(new Rng(1), (key) => key === offered);
+  const selector = selectorOf((key) => key === offered);
   expect(selector.evictable([database]).length).toBe(0);
   offered = database.table.keyAt(4000)!;
   selector.reconsider();
@@ -180,85 +182,35 @@ test('after a change of the rules, eviction finds a newly evictable key at once'
 
 test('keys that were sampled before they became exempt are not evicted', () => {
   const database = keysByAge(20).database(0);
-  const selector = selectorFor(OLDEST_FIRST);
+  let offered = '';
+  const selector = selectorFor(OLDEST_FIRST, (key) => key.startsWith(offered));
   selector.release(selector.choose([database], 1));
-  selector.isElsewhere = (key) => key !== '19';
+  offered = '19';
   expect(keysOf(selector.choose([database], database.bytes))).toEqual(['19']);
 });
 
 test('sampling looks up the rule of a key once, and again before it evicts the key', () => {
   const database = keysByAge(1000).database(0);
   let lookups = 0;
-  const selector = new VictimSelector(new Rng(1), () => ++lookups > 0);
+  const selector = selectorOf(() => ++lookups > 0);
   const victims = selector.choose([database], database.bytes / 2);
   expect(lookups).toBeLessThanOrEqual(1001 + victims.length);
 });
 
 test('a key that was exempt for a while is evicted afterwards', () => {
   const database = keysByAge(1000).database(0);
-  const selector = selectorFor(OLDEST_FIRST);
-  selector.isElsewhere = () => true;
+  let offered = '';
+  const selector = selectorFor(OLDEST_FIRST, (key) => key === offered);
   expect(selector.evictable([database]).length).toBe(0);
-  selector.isElsewhere = (key) => key !== '777';
+  offered = '777';
   for (let calls = 0; selector.evictable([database]).length === 0; calls++) {
     expect(calls).toBeLessThan(20);
   }
   expect(keysOf(selector.choose([database], 1))).toEqual(['777']);
 });
 
-function hashWith(field: string): HashValue {
-  const hash = new HashValue();
-  hash.set(field, '1');
-  return hash;
-}
-
-function setWith(member: string): SetValue {
-  const set = new SetValue();
-  set.add(member);
-  return set;
-}
-
-test.each(['helios:jobs:', '', 'shop-', '{shop}:jobs:'])(
-  'queue and cluster keys under the prefix "%s" are spared, similar cache keys are not',
-  (prefix) => {
-    const database = new Keyspace().database(0);
-    const spared = {
-      '{emails}:counts': hashWith('enqueued'),
-      '{emails}:job:a}:b': 'payload',
-      '{nightly}:settings': hashWith('schedule:report'),
-      '{first}:job:a:0': 'part',
-      '{q}:attempts': hashWith('a'),
-      '{q}:body:a:0': 'mail of 0.1.0',
-      '{cluster}:lock:a': '1 owner',
-      queues: setWith('emails'),
-      schedules: setWith('nightly'),
-    };
-    const cached = {
-      '{ann}:state': hashWith('name'),
-      '{ann}:settings': hashWith('theme'),
-      '{ann}:counts': hashWith('visits'),
-      '{l}:ip:192.0.2.1': '3',
-      'ann:schedules': setWith('monday'),
-    };
-    for (const [key, value] of Object.entries({ ...spared, ...cached })) {
-      database.set(prefix + key, value);
-    }
-    const chosen = keysOf(selectorFor(OLDEST_FIRST).choose([database], 2 ** 20));
-    expect(new Set(chosen)).toEqual(new Set(Object.keys(cached).map((key) => prefix + key)));
-  },
-);
-
-test('the list of queues is spared when its queues are on another shard', () => {
-  const database = new Keyspace().database(0);
-  database.set('shop:queues', setWith('emails'));
-  const selector = selectorFor(OLDEST_FIRST);
-  selector.isOnOtherShard = (key) => key.includes('{emails}');
-  expect(selector.choose([database], 1)).toEqual([]);
-});
-
 function longQueue(): Database {
   const database = new Keyspace().database(0);
-  database.set('{emails}:counts', hashWith('enqueued'));
   for (let i = 0; i < 50_000; i++) database.set(`{emails}:job:${i}`, 'payload');
   return database;
 }
@@ -266,13 +218,13 @@ function longQueue(): Database {
 test('eviction finds the only cache key among many queue keys before it gives up on the database', () => {
   const database = longQueue();
   database.set('cached', 'value');
-  const selector = selectorFor(OLDEST_FIRST);
+  const selector = selectorFor(OLDEST_FIRST, (key) => key.startsWith('cached'));
   for (let calls = 0; selector.evictable([database]).length > 0; calls++) {
     expect(calls).toBeLessThan(50);
     for (const { key } of selector.choose([database], 1)) database.delete(key);
   }
   expect(database.has('cached', 0)).toBe(false);
-  expect(database.size).toBe(50_001);
+  expect(database.size).toBe(50_000);
 
   database.set('cached later', 'value');
   for (let calls = 0; selector.evictable([database]).length === 0; calls++) {
