@@ -15,8 +15,8 @@ const LEGACY_SCRIPT_BYTES_MAX = 16 * 2 ** 20;
 const LEGACY_SCRIPTS_MAX = 10_000;
 const DRAIN_ADVICE =
   'In a full store, the jobs of other libraries, such as BullMQ, wait. If the handlers of a queue ' +
-  'write nothing (no progress, logs or follow-up jobs) and its finished jobs are removed, let it ' +
-  'drain with: redis-cli KEYRULES DECLARE QUEUE bull:NAME:';
+  'write nothing (no progress, logs or follow-up jobs), it has no job scheduler, and its finished ' +
+  'jobs are removed, let it drain with: redis-cli KEYRULES DECLARE QUEUE bull:NAME:';
 
 export const RESOURCE_CHECKS: readonly HealthCheck[] = [
   perMember(checkDiskSpace),

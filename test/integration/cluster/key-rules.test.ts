@@ -92,6 +92,7 @@ it('a user declares only what it may write, and reserves only what its patterns 
     await expect(declare(shop, words)).rejects.toThrow('NOPERM');
   }
   await expect(declare(app, 'RESERVED shop:proxy-key')).rejects.toThrow('NOPERM');
+  await expect(declare(shop, 'KEPT shop:*')).rejects.toThrow('not a pattern');
   await expect(declare(shop, 'KEEP shop:')).rejects.toThrow('syntax error');
   await expect(shop.call('KEYRULES', 'FORGET', 'shop:a')).rejects.toThrow('NOPERM');
   expect(await ask(daemon.port, 'CONFIG SET helios-key-rules []')).toContain('Unknown option');

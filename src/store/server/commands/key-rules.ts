@@ -46,6 +46,9 @@ function parseDeclarations(args: Args): KeyDeclaration[] {
     if (name === '' || name.length > DECLARED_NAME_BYTES_MAX) {
       throw refusal(`a key rule needs a name of 1 to ${DECLARED_NAME_BYTES_MAX} bytes`);
     }
+    if (isPrefixKind(kind) && name.endsWith('*')) {
+      throw refusal("a key rule takes a prefix, not a pattern: omit the '*'");
+    }
     declarations.push([kind, name]);
   }
   return declarations;

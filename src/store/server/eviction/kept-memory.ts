@@ -5,13 +5,14 @@
 // therefore cannot miss a backlog that is one large key.
 
 import type { Rng } from '../../base/rng.js';
+import type { Database } from '../../keyspace/database.js';
 import type { Server } from '../server.js';
 import { evictableSlots, evictionScope } from './evictable-keys.js';
 
 /** Visiting this many table slots takes a few milliseconds. */
 const SLOTS_PER_TICK = 4_000;
-/** A pass samples tables with more slots than this, so that it ends within half a minute. */
-const SLOTS_PER_PASS = 240_000;
+/** A pass samples tables with more slots than this, so that it ends within about 15 s. */
+const SLOTS_PER_PASS = 120_000;
 
 export class KeptMemoryEstimator {
   readonly #server: Server;
@@ -46,20 +47,21 @@ export class KeptMemoryEstimator {
   *#measure(): Generator<void> {
     const { group, instruments } = this.#server;
     const { databases, bytes: bytesBefore } = group.machine.keyspace;
-    const slotCount = databases.reduce((sum, { table }) => sum + table.slotCount, 0);
-    const step = Math.max(1, Math.ceil(slotCount / SLOTS_PER_PASS));
+    let step = samplingStep(databases);
     let evictableBytes = 0;
     let visited = 0;
     for (const database of databases) {
       let isEvictable = evictableSlots(this.#server, database);
-      // Applications write their keys in regular patterns, so the sample must not be regular.
-      for (let start = 0; start < database.table.slotCount; start += step) {
+      for (let start = 0; start < database.table.slotCount;) {
+        // Applications write their keys in regular patterns, so the sample must not be regular.
         const slot = start + this.#rng.below(step);
         if (slot < database.table.slotCount && isEvictable(slot)) {
           evictableBytes += step * database.table.bytesAt(slot);
         }
+        start += step;
         if (++visited % SLOTS_PER_TICK !== 0) continue;
         yield;
+        step = samplingStep(databases);
         isEvictable = evictableSlots(this.#server, database);
       }
     }
@@ -67,4 +69,10 @@ export class KeptMemoryEstimator {
     const bytes = Math.min(bytesBefore, group.machine.keyspace.bytes);
     instruments.keptBytesMax = Math.max(0, bytes - evictableBytes);
   }
+}
+
+/** One slot in this many is visited. The tables can grow during a pass. */
+function samplingStep(databases: readonly Database[]): number {
+  const slotCount = databases.reduce((sum, { table }) => sum + table.slotCount, 0);
+  return Math.max(1, Math.ceil(slotCount / SLOTS_PER_PASS));
 }
