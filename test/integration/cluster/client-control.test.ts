@@ -147,15 +147,18 @@ describe('a member that does not confirm', () => {
   });
 });
 
-it.skipIf(!hasRelease(PREVIOUS_RELEASE))('names a member of 0.12.0', async () => {
+it.skipIf(!hasRelease(PREVIOUS_RELEASE))('reaches members of both versions', async () => {
   const mixed = await Cluster.start(2, [], versionOptions(PREVIOUS_RELEASE));
   onTestFinished(() => mixed.stop());
   const [current, old] = mixed.daemons as [Daemon, Daemon];
   await current.restartAs(versionOptions('current'));
   await mixed.ready();
-  const { client } = await connect(current, 'app');
-  expect(await ask(current.port, 'CLIENT KILL NAME app')).toMatch(
-    `ERR not confirmed by ${old.id} (older version: send the command there too)`,
-  );
-  await client.closed();
+  for (const [sender, receiver] of [
+    [current, old],
+    [old, current],
+  ] as const) {
+    const { client } = await connect(receiver, 'app');
+    expect(await ask(sender.port, 'CLIENT KILL NAME app')).toBe('1');
+    await client.closed();
+  }
 });

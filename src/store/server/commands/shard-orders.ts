@@ -93,10 +93,7 @@ async function gatherAnswers(
 }
 
 function reasonFor(answer: string | null): string {
-  if (answer === null || answer === '') return 'no answer';
-  if (answer === BEHIND) return 'still catching up';
-  // A member of 0.12.0 answers an unknown topic with its status report.
-  return 'older version: send the command there too';
+  return answer === BEHIND ? 'still catching up' : 'no answer';
 }
 
 function errorFor({ count, missing }: OrderOutcome): Reply {
