@@ -241,12 +241,12 @@ export const ATOMIC_SCRIPTS_LEVEL = 11;
 export const UNSENT_POPS_LEVEL = 11;
 /** Adds SUBSCRIBERS and the replicated subscriber counts, which PUBLISH and PUBSUB give scripts. */
 export const SCRIPT_SUBSCRIBERS_LEVEL = 11;
-/** Adds GROUPS ENCRYPT, with which shards encrypt their links without TLS. */
+/** Adds GROUPS ENCRYPT, with which shards encrypted their links without TLS. */
 export const ENCRYPTED_LINKS_LEVEL = 11;
 
 // Level 12: version 0.13.0.
 
-/** Adds GROUPS STARTTLS, which replaces GROUPS ENCRYPT between shards of this level. */
+/** Adds GROUPS STARTTLS, which replaces GROUPS ENCRYPT. */
 export const SHARD_TLS_LEVEL = 12;
 /** Adds GROUPS SYNC. */
 export const SHARD_SYNC_LEVEL = 12;
@@ -258,8 +258,6 @@ export const KEY_RULES_LEVEL = 12;
 export const FULL_STORE_LEVEL = 12;
 /** In scripts, INFO shows maxmemory and its policy. */
 export const SCRIPT_MAXMEMORY_LEVEL = 12;
-/** Mail nodes seal the key of report tokens, which a rollback to 0.12.0 could not open. */
-export const SEALED_REPORT_KEY_LEVEL = 12;
 /** Adds IMPORT PART and IMPORT PURGE, which import one database or some of its key prefixes. */
 export const PARTIAL_IMPORT_LEVEL = 12;
 /** Adds COMMANDLOG. */
@@ -268,8 +266,6 @@ export const COMMANDLOG_LEVEL = 12;
 export const IDEMPOTENT_XADD_LEVEL = 12;
 /** Adds CLAIM in XREADGROUP. */
 export const READ_CLAIM_LEVEL = 12;
-/** Nodes append changes to their file of last known users, which 0.12.0 could not read. */
-export const USER_CHANGES_LEVEL = 12;
 
 // Level 13: version 0.14.0.
 

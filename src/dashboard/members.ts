@@ -104,11 +104,7 @@ class MemberChoice {
     });
     if (answer.ok) return answer.json();
     if (url === PAGE_URL && answer.status < 500) return null;
-    if (answer.status !== 404) throw new Error(`${url} answered ${answer.status}`);
-    // A member of 0.12.0 lacks the route. The salt of its challenge is the same hash.
-    const { salt } = await (await fetch(new URL('api/v1/auth/challenge', url), { signal })).json();
-    const node = this.all.find((each) => new URL(each.url).href === url)?.id ?? url;
-    return { cluster: salt, node, removed: false, members: this.all };
+    throw new Error(`${url} answered ${answer.status}`);
   }
 
   #next(tried: ReadonlySet<string>): string | undefined {

@@ -48,7 +48,7 @@ export function mailKeys(namespace: string) {
     sessions: `${namespace}sessions`,
     proxyKey: `${namespace}proxy-key`,
     limitOverrides: `${namespace}{cluster}:limit-overrides`,
-    // Its reader could forge reports. Stores of 0.12.0 reserve keys with this suffix.
+    // Its reader could forge reports. The store also knows a secret by this suffix.
     reportKey: `${namespace}{cluster}:reports:proxy-key`,
     sealedReportKey: `${namespace}{cluster}:reports:sealed:proxy-key`,
     countedReports: `${namespace}{cluster}:reports`,

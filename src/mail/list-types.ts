@@ -113,8 +113,8 @@ export interface ListFacts {
   readonly vanished?: number;
   /** The last recovery that it has finished (recovery.ts). */
   readonly recovery?: string;
-  /** It can open a sealed report key. Absent in 0.12.0. */
-  readonly opensReportKey?: true;
+  /** Nodes of 0.13.0 unseal the report key while a running node lacks this field. */
+  readonly opensReportKey: true;
   /** The digest of its sending profile; empty without key files and direct delivery. */
   readonly profile: string;
   /** Authenticates `profile` (profile-proof.ts). Null without a secret. */

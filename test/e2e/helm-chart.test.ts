@@ -59,7 +59,7 @@ const EXAMPLE = {
 
 const EVERYTHING = {
   replicaCount: 5,
-  maxFeatureLevel: 11,
+  maxFeatureLevel: 12,
   commonLabels: { team: 'mail' },
   auth: { existingSecret: 'helios' },
   tls: { existingSecret: 'tls', authClients: true },
@@ -288,7 +288,7 @@ describe.skipIf(!hasPrograms('helm'))('the chart', () => {
   });
 
   it('keeps the level cap out of the ConfigMap, which older pods read too', () => {
-    expect(ofKind(render({ maxFeatureLevel: 11 }), 'ConfigMap')).toEqual(
+    expect(ofKind(render({ maxFeatureLevel: 12 }), 'ConfigMap')).toEqual(
       ofKind(render({}), 'ConfigMap'),
     );
   });
@@ -336,7 +336,7 @@ describe.skipIf(!hasPrograms('helm'))('the chart', () => {
     ['has no quorum', 'udd', FLOOR_LEVEL - 1, { updateStrategy: 'OnDelete' }],
   ])('refuses a cluster below the floor that %s', async (_name, members, level, values) => {
     expect(await checkRollout(members, values, level)).toMatch(
-      /^1 A rolling upgrade .* 0\.12\.0 .*kubectl delete --namespace shop .* deployment\/helios-smtp statefulset\/helios\n/s,
+      /^1 A rolling upgrade .* 0\.13\.0 .*kubectl delete --namespace shop .* deployment\/helios-smtp statefulset\/helios\n/s,
     );
   });
 
@@ -356,7 +356,7 @@ describe.skipIf(!hasPrograms('helm'))('the chart', () => {
       maxmemory: 1_000_000_000,
       reportPrimary: false,
       logLevel: 'warn',
-      maxFeatureLevel: 11,
+      maxFeatureLevel: 12,
     });
   });
 
@@ -484,7 +484,7 @@ describe.skipIf(!hasPrograms('helm'))('the chart', () => {
     [{ replicas: 5 }, 'replicas'],
     [{ backup: { to: '/backups' } }, 'backup'],
     [{ backup: { recipients: ['AGE-SECRET-KEY-1ABC'] } }, 'takes public keys'],
-    [{ maxFeatureLevel: 10 }, 'first finalize 0.12.0'],
+    [{ maxFeatureLevel: 11 }, 'first finalize 0.13.0'],
     [{ podLabels: { app: 'other' } }, 'podLabels'],
     [{ fullnameOverride: 'a'.repeat(41) }, 'at most 40'],
     [{ backup: { to: 'abs://container/helios' } }, 'pattern'],

@@ -5,7 +5,6 @@ import { randomUUID } from 'node:crypto';
 import { setTimeout as pause } from 'node:timers/promises';
 import { isDeepStrictEqual } from 'node:util';
 import { reasonOf } from '../../base/errors.js';
-import { PARTIAL_IMPORT_LEVEL } from '../../base/feature-levels.js';
 import { type ErrorCode, hasErrorCode, isErrorReply } from '../../base/protocol/error-replies.js';
 import { type InfoReply, keyCounts, parseInfo } from '../../base/protocol/info-reply.js';
 import type { ImportStatus } from '../../store/commands/spec.js';
@@ -91,14 +90,8 @@ export class ImportTarget {
     return this.status();
   }
 
-  /** Rejects unless the cluster and the user can run this import. */
+  /** Rejects unless the user can run this import. */
   async checkAccess(): Promise<void> {
-    if (
-      this.part !== null &&
-      Number((await this.info()).raft_feature_level) < PARTIAL_IMPORT_LEVEL
-    ) {
-      throw new CliError('the import of a part needs 0.13.0 on every node: finish the upgrade');
-    }
     // No import has this ID, so the command only tests the user's permissions.
     await this.ask(['IMPORT', 'END', this.#importId, 0]).catch((error: Error) => {
       if (!hasErrorCode(error, 'IMPORTGONE')) throw error;

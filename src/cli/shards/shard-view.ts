@@ -154,9 +154,8 @@ export class ShardClients {
     try {
       await client.ask(['GROUPS', 'SYNC'], isLast ? undefined : SYNC_TIMEOUT_MS);
     } catch (error) {
-      // 0.12.0 lacks the command, and an ACL may deny it. Then only the same member is trusted.
-      const isMissing = isUnsupported(error) || hasErrorCode(error, 'NOPERM');
-      if (!isMissing) throw error;
+      // An ACL may deny the command. Then only the same member is trusted.
+      if (!hasErrorCode(error, 'NOPERM')) throw error;
       if ((this.#usedMembers.get(id) ?? member) !== member)
         throw new Error(`${member} cannot confirm that it is up to date`);
     }

@@ -72,7 +72,7 @@ export function keyDeclarer(parts: KeyDeclarerParts): DeclareKeys {
       await command('keyrules', 'declare', ...needed.flat());
     } catch (error) {
       if (!isRefusal(error)) dueAt.set(id, clock.monotonic() + RETRY_MS);
-      // Redis, Valkey and Helios 0.12.0 do not know the command, and answer ERR.
+      // Redis and Valkey do not know the command, and answer ERR.
       if (!hasErrorCode(error, 'NOPERM')) return;
       if (narrower !== undefined) {
         tooWide.add(id);

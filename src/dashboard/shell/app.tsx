@@ -53,8 +53,7 @@ export function App({ views }: { views: readonly DashboardView[] }) {
   const view = views.find(({ name }) => name === url.view) ?? views[0]!;
   const diagnosis = usePoll(user?.username ?? null, loadDiagnosis, {
     everyMs: DIAGNOSIS_REFRESH_MS,
-    // A node of 0.12.0 reports no age.
-    ageOf: ({ age_ms: age = 0 }) => age,
+    ageOf: ({ age_ms }) => age_ms,
   });
   const isAdmin = user?.role === 'admin';
   const mayWrite = user?.role !== 'readonly';

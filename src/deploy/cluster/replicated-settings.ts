@@ -1,6 +1,6 @@
 // Replicated settings live in the cluster, where CONFIG SET changes them too. A deployment writes
 // only those that the files have changed, so it never undoes such a change. The nodes apply most
-// edits themselves, but not a removed value, and nothing at the feature level of 0.12.0.
+// edits themselves, but not a removed value.
 
 import { bytesText } from '../../base/text/quantities.js';
 import { CliError } from '../../cli/frame/errors.js';

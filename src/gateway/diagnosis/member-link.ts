@@ -19,7 +19,7 @@ export async function withMember<Result>(
   member: MemberLocation,
   work: (ask: AskMember) => Promise<Result>,
 ): Promise<Result> {
-  const link = shards.connect(shards.endpointOf(member), shard, REPLY_TIMEOUT_MS);
+  const link = shards.connect(shards.endpointOf(member), REPLY_TIMEOUT_MS);
   try {
     await shards.prove(link, shard);
     const pipeline = new RespPipeline((bytes) => link.write(bytes));

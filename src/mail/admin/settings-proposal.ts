@@ -6,7 +6,6 @@ import { entropyOf } from '../../client/jobs/store.js';
 import { pause } from '../../platform/time/deadline.js';
 import { secretIdsOf } from '../lists/followers.js';
 import { type SettingTexts, settingsFactsOf } from '../lists/settings-record.js';
-import { newerValues } from '../settings/newer-values.js';
 import { nodeIds, type SealedAccess } from './list-access.js';
 import { runningFollowers } from './settings.js';
 
@@ -17,18 +16,9 @@ const POLL_MS = 100;
 /** One line for each program that refuses the settings, or does not answer. */
 export async function objectionsTo(access: SealedAccess, texts: SettingTexts): Promise<string[]> {
   const readers = await readersOf(access);
-  // Programs of 0.12.0 give no verdict.
-  const outdated = readers.filter(({ verdict }) => verdict === undefined);
-  if (outdated.length > 0) {
-    const names = outdated.map(({ name }) => name).join(', ');
-    access.warn(`these run 0.12.0, and cannot check the settings first: ${names}`);
-  }
-  const unparsable = outdated.flatMap(({ name, isMailNode }) =>
-    newerValues(texts, isMailNode).map((value) => `${name} needs an upgrade for ${value}`),
-  );
-  const refusals = outdated.length === readers.length ? [] : await askReaders(access, texts);
+  const refusals = readers.length === 0 ? [] : await askReaders(access, texts);
   await warnOfFailedNodes(access);
-  return [...unparsable, ...refusals];
+  return refusals;
 }
 
 async function askReaders(access: SealedAccess, texts: SettingTexts): Promise<string[]> {
@@ -39,7 +29,7 @@ async function askReaders(access: SealedAccess, texts: SettingTexts): Promise<st
   await sealed.propose({ id, texts }, 2 * ANSWER_TIMEOUT_MS);
   for (;;) {
     await pause(clock, POLL_MS);
-    const asked = (await readersOf(access)).filter(({ verdict }) => verdict !== undefined);
+    const asked = await readersOf(access);
     for (const { name, verdict } of asked)
       if (verdict?.id === id) problems.set(name, verdict.problem);
     const silent = asked.filter(({ name }) => !problems.has(name));
@@ -63,9 +53,5 @@ async function warnOfFailedNodes(access: SealedAccess): Promise<void> {
 async function readersOf({ store, namespace, sealed }: SealedAccess) {
   return (await runningFollowers(store, namespace))
     .filter(({ node }) => secretIdsOf(node).some((id) => sealed.sealer.ids.includes(id)))
-    .map(({ name, node, isMailNode }) => ({
-      name,
-      isMailNode,
-      verdict: settingsFactsOf(node)?.verdict,
-    }));
+    .map(({ name, node }) => ({ name, verdict: settingsFactsOf(node)?.verdict }));
 }

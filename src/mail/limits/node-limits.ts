@@ -15,7 +15,6 @@ export interface NoDefaultLimit {
 const CONNECTION_ROW = 'name=ip of=connections by=client max=100 per=1m';
 const LOGIN_ROW = 'name=logins of=failed-logins by=client max=10 per=15m';
 export const DEFAULT_LIMITS = `${CONNECTION_ROW}, ${LOGIN_ROW}`;
-const ROW_SEPARATOR = /[\n,]/;
 
 const limitList = list(limitKind);
 const addedLimits = new WeakSet<Limit>();
@@ -27,13 +26,8 @@ export function isAddedLimit(limit: Limit): boolean {
   return addedLimits.has(limit);
 }
 
-/** 0.12.0 cannot parse such a list. */
-export function turnsOffConnectionLimit(text: string): boolean {
-  return text.split(ROW_SEPARATOR).some((row) => turnsOff(row, { name: 'ip' }));
-}
-
 function parseNodeLimits(text: string): readonly Limit[] | InvalidValue {
-  const rows = text.split(ROW_SEPARATOR);
+  const rows = text.split(/[\n,]/);
   const defaults = limitList.parse(DEFAULT_LIMITS);
   assert(!(defaults instanceof InvalidValue), 'the default limits are valid');
   const ownRows = rows.filter((row) => !defaults.some((limit) => turnsOff(row, limit)));
@@ -47,7 +41,7 @@ function parseNodeLimits(text: string): readonly Limit[] | InvalidValue {
   return [...own, ...added];
 }
 
-function turnsOff(row: string, { name }: Pick<Limit, 'name'>): boolean {
+function turnsOff(row: string, { name }: Limit): boolean {
   return row.trim().split(/\s+/).sort().join(' ') === `max=unlimited name=${name}`;
 }
 

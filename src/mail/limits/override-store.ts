@@ -79,7 +79,7 @@ function fieldOf({ limit, target }: OverrideName): string {
 
 /**
  * The overrides that changed between two versions. Null if the log does not reach back to `from`,
- * as after a flush, or a change by 0.12.0, which replaces the log with a nonce.
+ * as after a flush or many changes.
  */
 export function changedOverrides(from: string | null, to: string | null): OverrideName[] | null {
   if (from === null || to === null) return null;

@@ -1,12 +1,10 @@
 // The key of report tokens, which all mail nodes share through the store. It is sealed with
-// lists.secret while all running nodes can open it. Otherwise the store has it in plain text: for
-// nodes without that secret, for those of 0.12.0, and while the cluster can still roll back to
-// 0.12.0. Sealing does not change the key.
+// lists.secret while all running nodes can open it. Otherwise the store has it in plain text, for
+// the nodes without that secret. Sealing does not change the key.
 //
 // A node that cannot open the sealed key creates one of its own. The others then give it theirs,
 // and keep accepting the tokens of both.
 
-import { SEALED_REPORT_KEY_LEVEL } from '../../base/feature-levels.js';
 import type { ClusterNode } from '../../client/coordination/view.js';
 import { script } from '../../client/jobs/lua.js';
 import type { JobStore } from '../../client/jobs/store.js';
@@ -16,7 +14,6 @@ import * as lua from '../lua/texts.js';
 import { listFactsOf } from './followers.js';
 import { type Sealer, secretIdOf } from './sealing.js';
 import { offerKey, SHARED_KEY_BYTES } from './shared-key.js';
-import { featureLevelOf } from './store-level.js';
 
 const KEYS_MAX = 4;
 const ATTEMPTS_MAX = 5;
@@ -58,9 +55,6 @@ export class ReportKey {
     for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
       const stored = await this.#read(sealer);
       if (sealer === null || !canAllOpen(sealer, nodes)) return this.#sharePlain(stored);
-      const isSealed = stored.plain === '' && stored.opened.length > 0;
-      if (!isSealed && (await featureLevelOf(this.#store)) < SEALED_REPORT_KEY_LEVEL)
-        return this.#sharePlain(stored);
       const awaitsNodes = nodes.length === 0 && HEX_KEY.test(stored.plain);
       if (awaitsNodes) return this.#use([stored.plain, ...stored.opened], false);
       if (await this.#shareSealed(sealer, stored)) return;
@@ -133,5 +127,5 @@ function copiesIn(sealed: string): string[] {
 function canAllOpen({ ids }: Sealer, nodes: readonly ClusterNode[]): boolean {
   const running = nodes.filter(({ isRunning }) => isRunning);
   const facts = running.flatMap((node) => listFactsOf(node) ?? []);
-  return ids.some((id) => facts.every((each) => each.opensReportKey && each.secrets.includes(id)));
+  return ids.some((id) => facts.every((each) => each.secrets.includes(id)));
 }

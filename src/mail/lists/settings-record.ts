@@ -40,8 +40,8 @@ export interface SettingsFacts {
   /** The shared settings for which the node itself has another value. */
   readonly overridden: readonly string[];
   readonly problem: string;
-  /** Why the program would refuse the last proposal; empty if it would not. 0.12.0 lacks it. */
-  readonly verdict?: { readonly id: string; readonly problem: string };
+  /** Why the program would refuse the last proposal; empty if it would not. */
+  readonly verdict: { readonly id: string; readonly problem: string };
 }
 
 export function summarizeRevision({ number, at, texts }: SettingsRevision): RevisionSummary {

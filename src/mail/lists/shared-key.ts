@@ -63,7 +63,7 @@ export class SharedKey {
       // Only a new rule has an outcome that can be unknown.
       const reply = error instanceof StoreUnavailableError ? error.cause : error;
       if (hasErrorCode(reply, 'UNKNOWN')) this.#isExposed = true;
-      // Redis, Valkey and Helios 0.12.0 do not know the command.
+      // Redis and Valkey do not know the command.
       if (!isErrorReply(error) || classifyReply(error) !== 'permanent') throw error;
     }
   }

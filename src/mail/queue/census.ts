@@ -67,7 +67,7 @@ type SavedValues = Census & Readonly<Record<SummarySide, SavedAges>>;
 interface SavedPart<Value> {
   /** When the part was written. */
   readonly at: number;
-  /** The time of the count, the queue's version then, and the epoch. 0.12.0 saves none of them. */
+  /** The time of the count, the queue's version then, and the epoch. */
   readonly countedAt: number;
   readonly version: string;
   readonly epoch: string;

@@ -50,7 +50,7 @@ export class ExpiryForecaster {
   readonly #namespace: string;
   readonly #layout: QueueLayout;
   readonly #nodes: readonly ClusterNode[];
-  /** Infinity while only nodes of 0.12.0 run, whose heartbeats lack it. */
+  /** Infinity while no delivering node runs. */
   readonly #maxAgeMs: number;
 
   constructor(store: JobStore, namespace: string, nodes: readonly ClusterNode[]) {

@@ -203,7 +203,7 @@ export async function readProviderCounts(
       .map(Number),
   );
   return MAILBOX_PROVIDERS.map((provider, at) => {
-    // Nodes of 0.12.0 count no deliveries by provider, but their mail still draws complaints.
+    // A day may have complaints about deliveries that were not counted by provider.
     const counted = days.filter((day) => day[providerColumn(at, 'delivered')]);
     const sum = (outcome: (typeof PROVIDER_OUTCOMES)[number]): number =>
       counted.reduce((total, day) => total + (day[providerColumn(at, outcome)] || 0), 0);

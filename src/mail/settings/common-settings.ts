@@ -3,7 +3,6 @@
 // have their own, and every reader of the store could test guesses against a digest.
 
 import { hash } from 'node:crypto';
-import { isAddedLimit } from '../limits/node-limits.js';
 import { type MailConfig, mailSettings } from './settings.js';
 
 const COMMON_SETTINGS = [
@@ -65,8 +64,6 @@ const DIGEST_LENGTH = 6;
 export function commonSettingDigests(config: MailConfig): Record<string, string> {
   const values = {
     ...config,
-    // A node of 0.12.0 with the same list lacks the default connection limit.
-    limits: config.limits.filter((limit) => limit.of !== 'connections' || !isAddedLimit(limit)),
     // Nodes may keep their keys in different places, and under their own selectors.
     dkimKeys: [...new Set(config.dkimKeys.map(({ domain }) => domain))],
     // The order matters only here.

@@ -382,12 +382,11 @@ export class NodeLifecycle {
     await Promise.all(all.map((listener) => listener.close()));
   }
 
-  /** A node that is still loading knows no members, and assumes its own feature level. */
+  /** A node that is still loading knows no members. */
   get reloadContext(): ReloadContext {
     const group = this.#server?.group;
     return {
       members: group?.membership().members.map(({ id }) => id) ?? [],
-      level: group?.machine.level ?? this.#options.level,
       isRevoked: (password) => this.#server !== null && isRevoked(this.#server, password),
     };
   }

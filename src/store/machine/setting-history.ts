@@ -3,7 +3,7 @@
 // first member did, and after a CONFIG SET that the edit must not undo.
 //
 // The history is stored among the cluster settings, under names that no setting has. Snapshots,
-// backups and other shards therefore carry it, and shards of 0.12.0 keep it unchanged.
+// backups and other shards therefore carry it.
 
 import { parseJson } from '../../base/text/json.js';
 import { isCount } from '../../base/text/numbers.js';

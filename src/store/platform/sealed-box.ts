@@ -32,7 +32,7 @@ export class SealingKey {
 
   static seal(text: string, recipient: string, entropy: Entropy): string {
     const ephemeral = new SealingKey(entropy.bytes(KEY_BYTES).toString('hex'));
-    const key = ephemeral.agree(recipient, ephemeral.publicKey + recipient);
+    const key = ephemeral.#agree(recipient, ephemeral.publicKey + recipient);
     return ephemeral.publicKey + seal(key, NONCE, text).toString('hex');
   }
 
@@ -41,17 +41,17 @@ export class SealingKey {
     const sender = sealed.slice(0, 2 * KEY_BYTES);
     const bytes = Buffer.from(sealed.slice(sender.length), 'hex');
     try {
-      return unseal(this.agree(sender, sender + this.publicKey), NONCE, bytes).toString();
+      return unseal(this.#agree(sender, sender + this.publicKey), NONCE, bytes).toString();
     } catch {
       return null;
     }
   }
 
   /** Derives 32 bytes that only this key and the public key `peer` can compute. */
-  agree(peer: string, salt: string, purpose = 'helios sealed box'): Buffer {
+  #agree(peer: string, salt: string): Buffer {
     const key = Buffer.from(SPKI_PREFIX + peer, 'hex');
     const publicKey = createPublicKey({ key, format: 'der', type: 'spki' });
     const shared = diffieHellman({ privateKey: this.#privateKey, publicKey });
-    return Buffer.from(hkdfSync('sha256', shared, salt, purpose, KEY_BYTES));
+    return Buffer.from(hkdfSync('sha256', shared, salt, 'helios sealed box', KEY_BYTES));
   }
 }

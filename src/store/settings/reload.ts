@@ -2,7 +2,6 @@
 // with the action that they need. An invalid configuration changes nothing.
 
 import { isDeepStrictEqual } from 'node:util';
-import { SETTING_EDITS_LEVEL } from '../../base/feature-levels.js';
 import { namesOf, type Setting } from '../../config/setting.js';
 import type { CertificateFiles } from '../../platform/network/credential-files.js';
 import { type AtlasValues, atlasSettings } from './atlas-settings.js';
@@ -39,20 +38,14 @@ export interface ReloadReport {
 export interface ReloadContext {
   /** The IDs of the current members. */
   readonly members: readonly string[];
-  readonly level: number;
   /** True if the default user has lost this password, which no edit restores. */
   isRevoked(password: string): boolean;
 }
 
 /** Throws ConfigError with all problems. */
 export function reloadConfig(running: Config, context: ReloadContext): Reload {
-  const { members, level } = context;
   const after = running.readAgain();
-  const before = withCurrentPeers(running, after, members);
-  // At the level of 0.12.0, only a single node follows its file, and not for the password.
-  const appliesEdit = ({ secret }: Setting): boolean =>
-    level >= SETTING_EDITS_LEVEL ||
-    (secret === true ? running.requirepassFollow : members.length === 1);
+  const before = withCurrentPeers(running, after, context.members);
   const ordersPassword = after.requirepass !== '' && !context.isRevoked(after.requirepass);
   const changed: Setting[] = [];
   const written: Setting[] = [];
@@ -68,7 +61,7 @@ export function reloadConfig(running: Config, context: ReloadContext): Reload {
     if (isSame && !(isAdded && isClusterSetting(row))) continue;
     const setting = row.path;
     const isEdit = row.scope === 'cluster' && (row.secret === true ? ordersPassword : isGiven);
-    if (isEdit && appliesEdit(row)) written.push(row);
+    if (isEdit) written.push(row);
     else if (row.scope === 'cluster') kept.push({ setting, needs: configSetHint(row, next) });
     else if (row.set === 'live' || row.secret === true) changed.push(row);
     else kept.push({ setting, needs: NEEDS_RESTART });

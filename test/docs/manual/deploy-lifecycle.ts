@@ -1,4 +1,4 @@
-// The part of the deployment drill (npm run tool -- deploy) that takes a cluster of 0.12.0 through
+// The part of the deployment drill (npm run tool -- deploy) that takes a cluster of 0.13.0 through
 // an upgrade, a rollback and a final upgrade. Each step runs under load, and is interrupted first.
 
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
@@ -50,15 +50,15 @@ async function failUpgrade(): Promise<void> {
     await site.setOnStores({ metrics_port: PRIVILEGED_PORT });
     await site.deploy(4, 'node-3');
   });
-  await site.until('helios-cli --host 10.0.0.3 call INFO server', /helios_version:0\.12\.0/);
+  await site.until('helios-cli --host 10.0.0.3 call INFO server', /helios_version:0\.13\.0/);
 }
 
 export function testLifecycle(): void {
-  const canRun = CAN_RUN_SITE && hasRelease('0.12.0');
-  describe.skipIf(!canRun)('the life cycle of a cluster of 0.12.0', { timeout: TIMEOUT_MS }, () => {
+  const canRun = CAN_RUN_SITE && hasRelease('0.13.0');
+  describe.skipIf(!canRun)('the life cycle of a cluster of 0.13.0', { timeout: TIMEOUT_MS }, () => {
     beforeAll(async () => {
       site = new ProductionSite();
-      await site.installRelease('0.12.0');
+      await site.installRelease('0.13.0');
     }, TIMEOUT_MS);
     afterEach(async ({ task }) => {
       if (task.result?.state === 'fail') process.stderr.write(await site.logs());
@@ -70,14 +70,14 @@ export function testLifecycle(): void {
 }
 
 function testUpgrades(): void {
-  it('upgrades, and stays at the feature level of 0.12.0', async () => {
+  it('upgrades, and stays at the feature level of 0.13.0', async () => {
     await site.underLoad(async () => {
       await interruptAt(['copying', 'backing up']);
       await failUpgrade();
       await interruptAt(RESTARTS);
       expect(await site.runSection(DEPLOY_PAGE, 'Upgrade')).toContain('The upgrade is not final');
     });
-    await expectOnStores(/helios_version:0\.13\..*raft_feature_level:11\b/s);
+    await expectOnStores(/helios_version:0\.14\..*raft_feature_level:12\b/s);
     await site.until('helios-cli doctor', /the upgrade is not final/);
     const backup = '$(ls -d hosts/*/var/backups/helios/before-* | head -n 1)';
     expect(await site.run(`old/bin/helios-cli backup verify --from ${backup}`)).toContain(
@@ -96,10 +96,10 @@ function testUpgrades(): void {
       expect(await site.run('old/bin/helios-cli backup verify --from held')).toContain('is intact');
       await interruptAt(['backing up', ...RESTARTS], '--rollback');
       const output = await site.runSection(DEPLOY_PAGE, 'Roll back');
-      expect(output).toMatch(/verified Helios 0.12.0\S* on 4/s);
+      expect(output).toMatch(/verified Helios 0.13.0\S* on 4/s);
       await site.until(`helios-cli --url ${oldUrl} get a`, /rejected the username or password/);
     });
-    await expectOnStores(/helios_version:0\.12\.0/);
+    await expectOnStores(/helios_version:0\.13\.0/);
     await site.healthy();
     expect(await site.deploy(1, '--finalize')).toContain('Deploy without --finalize first');
   });
@@ -112,9 +112,9 @@ function testUpgrades(): void {
       await interruptAt(['node-.: reloading', 'verifying'], '--finalize');
       expect(await site.runSection(DEPLOY_PAGE, 'Finalize')).toContain('The upgrade is final');
     });
-    await expectOnStores(/raft_feature_level:12\b/);
+    await expectOnStores(/raft_feature_level:13\b/);
     await site.healthy();
-    await site.run('! ls -d hosts/*/opt/helios/releases/0.12.*');
+    await site.run('! ls -d hosts/*/opt/helios/releases/0.13.*');
     expect(await site.deploy(1, '--rollback')).toContain('the hosts have no previous release');
   });
 }

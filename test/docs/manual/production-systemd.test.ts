@@ -64,26 +64,26 @@ function testReleases(): void {
     await site.run('helios-cli init renew');
     expect(await site.deploy(1)).toContain('run "helios-cli deploy --keep-release"');
     expect(await site.deploy(0, '--keep-release')).toMatch(
-      /verified Helios 0\.12\.0\S* on 2 nodes/,
+      /verified Helios 0\.13\.0\S* on 2 nodes/,
     );
     expect(await site.run('helios-cli get kept')).toBe('yes\n');
   });
 
   it('stays on the previous release after a rollback and a restart', async () => {
     expect(await site.deploy(0)).toContain('The upgrade is not final');
-    expect(await info()).toMatch(/helios_version:0\.13\..*raft_feature_level:11\b/s);
+    expect(await info()).toMatch(/helios_version:0\.14\..*raft_feature_level:12\b/s);
     await site.deploy(0, '--rollback');
     expect(await site.deploy(0, '--restart')).toMatch(/node-1: restarting \(as requested/);
-    expect(await info()).toContain('helios_version:0.12.0');
+    expect(await info()).toContain('helios_version:0.13.0');
   });
 
   it('finalizes only when the store nodes are finalized', async () => {
     await site.deploy(0);
     expect(await site.deploy(0, '--finalize mail-1')).toContain('until you also finalize node-1');
     expect(await site.deploy(0)).toContain('The upgrade is not final');
-    expect(await info()).toMatch(/raft_feature_level:11\b/);
-    expect(await site.deploy(0, '--finalize')).toContain('The upgrade is final');
     expect(await info()).toMatch(/raft_feature_level:12\b/);
+    expect(await site.deploy(0, '--finalize')).toContain('The upgrade is final');
+    expect(await info()).toMatch(/raft_feature_level:13\b/);
   });
 }
 
@@ -226,12 +226,12 @@ function testRestores(): void {
   });
 }
 
-const canRun = IS_DRILL && CAN_RUN_SYSTEMD && hasRelease('0.12.0');
+const canRun = IS_DRILL && CAN_RUN_SYSTEMD && hasRelease('0.13.0');
 
 describe.skipIf(!canRun)('a cluster on real systemd', { timeout: TIMEOUT_MS, retry: 0 }, () => {
   beforeAll(async () => {
     site = new ProductionSite('systemd');
-    await site.run(`mkdir old && mount --rbind ${releaseDirectory('0.12.0')} old`);
+    await site.run(`mkdir old && mount --rbind ${releaseDirectory('0.13.0')} old`);
     await site.boot([FIRST]);
     await site.run('node site/slow-smarthost.mjs 2600 8000 >smarthost.log &');
     await site.run(`old/bin/helios-cli init ${FIRST} --mail ${FIRST}`);

@@ -1,7 +1,6 @@
 // Starts SMTP nodes for tests, in this process or as child processes.
 
 import { type ChildProcess, spawn } from 'node:child_process';
-import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { SmtpNode } from '../../../src/mail/node/node.js';
 import { systemMailPlatform } from '../../../src/mail/platform/mail-platform.js';
@@ -103,21 +102,13 @@ export function testYaml(sections: Readonly<Record<string, string>>): string {
   return [...lines, ...given].join('\n');
 }
 
-/** 0.12.0 cannot parse NO_CONNECTION_LIMIT, and its empty list has no connection limit. */
-function copyForRelease(yamlFile: string): string {
-  const copy = `${yamlFile}.released.yaml`;
-  writeFileSync(copy, readFileSync(yamlFile, 'utf8').replace(NO_CONNECTION_LIMIT, 'limits: []'));
-  return copy;
-}
-
 /** Starts a node as a child process, configured by the existing `yamlFile`. */
 export function spawnNode(
   options: TestNodeOptions,
   yamlFile: string,
   checkout = REPOSITORY,
 ): ChildProcess {
-  const file = checkout === REPOSITORY ? yamlFile : copyForRelease(yamlFile);
-  const flags = [...flagsOf(options), ...(options.flags ?? []), '--config', file];
+  const flags = [...flagsOf(options), ...(options.flags ?? []), '--config', yamlFile];
   return spawn(join(checkout, 'bin/helios-smtp'), flags, {
     env: { ...process.env, NODE_ID: '', VALKEY_URL: '', NODE_OPTIONS: END_WITH_PARENT },
   });

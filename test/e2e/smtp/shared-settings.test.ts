@@ -169,38 +169,6 @@ describe('shared settings', () => {
     expect((await applying).code).toBe(0);
   });
 
-  it('are not stored if a node of 0.12.0 cannot parse them', async () => {
-    const { service } = await rig.node();
-    const calls = await connectCalls(urlOf(store), ...clusterFlags(urlOf(store)));
-    onTestFinished(() => calls.close());
-    const facts = () => ({
-      lists: service.lists.facts,
-      shared_settings: { revision: null, overridden: [] },
-    });
-    const old = new Cluster(calls.store, 'old', { prefix: 'helios:mail:', facts });
-    await old.join();
-    onTestFinished(() => old.leave().catch(() => {}));
-    const bulk = { name: 'bulk', address: '127.0.0.2', helo: 'bulk.test', warm_up: true };
-    const spare = { name: 'overflow', address: '127.0.0.3', helo: 'spare.test' };
-    const newer = {
-      next_hop: { pools: [{ ...bulk, overflow: 'overflow' }, spare] },
-      limits: [{ name: 'ip', max: 'unlimited' }],
-    };
-    const { code, out } = await apply(newer);
-    expect(out).toContain('old needs an upgrade for overflow in next_hop.pools');
-    expect(out).toContain('old needs an upgrade for name=ip max=unlimited in limits');
-    expect(code).toBe(1);
-    expect(await redis.hexists(SEALED_KEY, FIELD)).toBe(0);
-
-    const known = {
-      next_hop: { pools: [bulk, spare] },
-      limits: [{ name: 'logins', max: 'unlimited' }],
-    };
-    expect((await apply(known, ' --dry-run')).code).toBe(0);
-    await old.leave();
-    expect((await apply(newer)).code).toBe(0);
-  });
-
   it('name a failed node, which has not checked them', async () => {
     await rig.node();
     await (await rig.node()).stop();

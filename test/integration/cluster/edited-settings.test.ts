@@ -4,7 +4,6 @@
 import { readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it, onTestFinished } from 'vitest';
-import { SETTING_EDITS_LEVEL } from '../../../src/base/feature-levels.js';
 import { InvalidValue } from '../../../src/config/problem.js';
 import type { Setting } from '../../../src/config/setting.js';
 import {
@@ -116,7 +115,7 @@ async function startMembers(size: number, atlas: Section): Promise<Member[]> {
   for (const member of members) member.edit(atlas);
   await Promise.all(cluster.daemons.map((daemon) => daemon.start()));
   for (const { daemon } of members) await daemon.prints('Ready to accept connections');
-  if (atlas.max_feature_level === undefined) for (const member of members) await member.records();
+  for (const member of members) await member.records();
   return members;
 }
 
@@ -312,24 +311,6 @@ describe('three members', () => {
     await three.replace(chart('pw-a'));
     await three.daemon.prints(OTHER_PASSWORD);
     expect(await three.accepted()).toBe('pw-c');
-  });
-
-  it('change nothing by an upgrade, and apply edits once it is final', async () => {
-    const chart = { requirepass: 'pw-a', requirepass_follow: true, lfu_log_factor: 3 };
-    const capped = { ...chart, max_feature_level: SETTING_EDITS_LEVEL - 1 };
-    const members = await startMembers(3, capped);
-    const [one, two] = members;
-    await one.reload({ ...capped, requirepass: 'pw-b' });
-    await two.accepts('pw-a pw-b');
-    await two.run('pw-b', 'CONFIG SET requirepass pw-c lfu-log-factor 9');
-    for (const member of members) {
-      await member.restart(chart);
-      await member.daemon.prints(OTHER_PASSWORD);
-    }
-    for (const member of members) await member.records();
-    expect(await one.accepted()).toBe('pw-c');
-    await one.reload({ ...chart, lfu_log_factor: 4 });
-    await one.daemon.prints('CONFIG SET lfu-log-factor 4');
   });
 });
 

@@ -2,18 +2,21 @@
 
 import { type AddressInfo, connect, createServer, type Server, type Socket } from 'node:net';
 import { afterEach, beforeEach, expect, it, onTestFinished } from 'vitest';
+import { FLOOR_LEVEL } from '../../../src/base/feature-levels.js';
 import { tcp } from '../../../src/platform/network/net.js';
 import { systemClock } from '../../../src/platform/time/clock.js';
 import { systemPskTls } from '../../../src/store/platform/connections/psk-tls.js';
 import { type LinkEncryption, ShardLink } from '../../../src/store/server/sharding/link.js';
 import {
   ANONYMOUS_KEY,
-  legacyEncryption,
   tlsEncryption,
 } from '../../../src/store/server/sharding/link-encryption.js';
+import { startAlone } from '../../harness/daemon.js';
 import { contentsOf } from '../../harness/directory-contents.js';
+import { hasRelease, PREVIOUS_RELEASE, versionOptions } from '../../harness/releases.js';
 import { ask } from '../../harness/resp-client.js';
 import { call, keyIn, ShardNodes } from '../../harness/shards.js';
+import { temporaryDirectory } from '../../harness/temporary-directory.js';
 import { eventually } from '../../harness/waiting.js';
 
 let nodes: ShardNodes;
@@ -149,41 +152,38 @@ it('refuses a relay that has only the founding secret from a backup', async () =
 it.each([
   ['TLS', tlsEncryption(systemPskTls, { login: [] })],
   ['TLS with the password', tlsEncryption(systemPskTls, { login: ['pw'] })],
-  ['the cipher of 0.12.0', legacyEncryption('2'.repeat(64))],
 ])('grants no access for %s, and encrypts only once', async (_name, encryption) => {
   const node = await nodes.start('a');
-  expect(await ask(node.port, `GROUPS ENCRYPT ${'0'.repeat(64)}`)).toContain('syntax');
+  expect(await ask(node.port, `GROUPS ENCRYPT ${'1'.repeat(64)}`)).toContain('was removed');
   await ask(node.port, 'CONFIG SET requirepass pw');
   const link = linkTo(node.port, encryption);
   await expect(link.ask('GET', 'key')).rejects.toThrow('NOAUTH');
-  await expect(link.ask('GROUPS', 'ENCRYPT', '1'.repeat(64))).rejects.toThrow('syntax');
   await expect(link.ask('GROUPS', 'STARTTLS', 'ANONYMOUS')).rejects.toThrow('syntax');
   expect(await link.ask('AUTH', 'pw')).toBe('OK');
 });
 
-it('keeps the cipher of 0.12.0 only until both shards have finalized their upgrade', async () => {
-  const tap = await startTap();
-  const unfinalized = '-max-feature-level=11';
-  const address = `127.0.0.1:${tap.port}`;
-  const first = await nodes.start('a', undefined, [unfinalized]);
-  const second = await nodes.start('b', undefined, [unfinalized, `-advertise-addr=${address}`]);
-  tap.to = second.port;
-  const id = await ask(first.port, `GROUPS ADD ${address}`);
-  expect(await ask(first.port, 'CONFIG SET max-feature-level 12')).toBe('OK');
-  await eventually('level 12', async () => (await ask(first.port, 'GROUPS SYNC')) === 'OK');
-  const key = keyIn(0, 99);
-  await ask(first.port, `SET ${key} confidential`);
-  await ask(first.port, `GROUPS MOVE 0-99 ${id}`);
-  await eventually('the migration', async () => (await ask(second.port, `EXISTS ${key}`)) === '1');
-  expect(tap.seen.match(/ENCRYPT|STARTTLS|confidential/g)).toSatisfy((words: string[]) =>
-    words.every((word) => word === 'ENCRYPT'),
-  );
-  await ask(second.port, 'CONFIG SET max-feature-level 12');
-  await eventually('a link with TLS', async () => tap.seen.includes('STARTTLS'));
-});
-
-it('adds no shard below its own feature level to a finalized cluster', async () => {
-  const first = await nodes.start('a');
-  const old = await nodes.start('b', undefined, ['-max-feature-level=11']);
-  expect(await ask(first.port, `GROUPS ADD 127.0.0.1:${old.port}`)).toContain('upgrade it first');
-});
+it.skipIf(!hasRelease(PREVIOUS_RELEASE))(
+  'migrates keys to and from a shard of the previous release, all encrypted',
+  async () => {
+    const tap = await startTap();
+    const address = `127.0.0.1:${tap.port}`;
+    const first = await nodes.start('a', undefined, [`-max-feature-level=${FLOOR_LEVEL}`]);
+    const flags = [`-advertise-addr=${address}`];
+    const old = await startAlone(temporaryDirectory(), flags, versionOptions(PREVIOUS_RELEASE));
+    onTestFinished(async () => void (await old.kill()));
+    tap.to = old.port;
+    const key = keyIn(0, 99);
+    await ask(first.port, `SET ${key} confidential`);
+    const oldId = await ask(first.port, `GROUPS ADD ${address}`);
+    await ask(first.port, `GROUPS MOVE 0-99 ${oldId}`);
+    await eventually('the migration', async () => (await ask(old.port, `EXISTS ${key}`)) === '1');
+    const [, firstId] = /\bid=([\da-f-]{36})/.exec(await ask(first.port, 'GROUPS LIST')) ?? [];
+    await eventually('the way back', async () => {
+      await ask(old.port, `GROUPS MOVE 0-99 ${firstId}`);
+      return (await ask(first.port, `GET ${key}`)) === 'confidential';
+    });
+    expect(new Set(tap.seen.match(/ENCRYPT|STARTTLS|confidential/g))).toEqual(
+      new Set(['STARTTLS']),
+    );
+  },
+);

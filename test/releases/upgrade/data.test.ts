@@ -19,7 +19,7 @@ import { valuesAt } from '../../harness/shards.js';
 import { temporaryDirectory } from '../../harness/temporary-directory.js';
 import { at, cli } from '../../integration/cli/run-cli.js';
 import { unpackFixture } from './fixtures.js';
-import { BEFORE_KEY_RULES, expectQueuesKept } from './own-prefix.js';
+import { expectQueuesKept } from './own-prefix.js';
 import { EXPIRES_AT, LARGE_MESSAGE_BYTES, SHARDED_KEYS } from './stored-work.js';
 
 const directory = temporaryDirectory();
@@ -114,7 +114,7 @@ const layouts = [RELEASES.find(supportsShards)!, RELEASES.at(-1)!];
 
 it.each(layouts)('the jobs, schedules and mail of %s are never evicted', async (release) => {
   const data = join(unpackFixture(release, 'more', directory), 'node');
-  const node = await startAlone(data, [BEFORE_KEY_RULES]);
+  const node = await startAlone(data);
   onTestFinished(async () => void (await node.kill()));
   const queues = ['jobs:{work}:', 'jobs:{reports}:', 'mail:{q}:', 'mail:{bodies}:'];
   await expectQueuesKept(node.port, queues);

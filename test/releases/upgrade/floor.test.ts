@@ -1,4 +1,4 @@
-// No client is served below FLOOR_LEVEL: in new clusters, with older data, and beside 0.12.0.
+// No client is served below FLOOR_LEVEL: in new clusters, with older data, and beside 0.13.0.
 
 import { execFileSync } from 'node:child_process';
 import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
@@ -66,7 +66,7 @@ function logFiles({ dataDir }: Daemon, ending = ''): Buffer[] {
 }
 
 describe('older data', () => {
-  it.each(['0.1.0', '0.4.0', '0.11.0'])(
+  it.each(['0.1.0', '0.4.0', '0.12.0'])(
     'of %s rises without an absent member, and a snapshot follows',
     async (release) => {
       const cluster = await killedCluster(release);
@@ -83,7 +83,7 @@ describe('older data', () => {
     },
   );
 
-  it('rises only to the floor in a restore, and then takes the settings of that level', async () => {
+  it('rises only to its cap after a restore, and then takes the settings of that level', async () => {
     const target = join(directory, 'restored');
     await cli(['restore', '--from', unpack('0.2.0', 'one'), '--data-dir', target]);
     const node = await startAlone(target, [CAP, '-reliable-pops=true']);
@@ -91,7 +91,6 @@ describe('older data', () => {
     await serves(node);
     expect(await ask(node.port, 'CONFIG GET reliable-pops')).toContain('yes');
     expect(await levelAt(node)).toBe(FLOOR_LEVEL);
-    expect(node.output).not.toContain('Raising the feature level');
   });
 
   it('of 0.1.0 stays unchanged until the last member of that version has stopped', async () => {
@@ -123,7 +122,7 @@ describe.skipIf(!hasRelease(PREVIOUS_RELEASE))(`beside ${PREVIOUS_RELEASE}`, () 
   const current = versionOptions('current');
 
   it('the first upgraded member raises a cluster that an absent member holds down', async () => {
-    const cluster = await killedCluster('0.11.0');
+    const cluster = await killedCluster('0.12.0');
     const formed = cluster.daemons.slice(0, 2);
     await Promise.all(formed.map((member) => member.restartAs(previous)));
     const leader = await cluster.leader();
@@ -143,7 +142,7 @@ describe.skipIf(!hasRelease(PREVIOUS_RELEASE))(`beside ${PREVIOUS_RELEASE}`, () 
   it('an upgraded member waits while the others hold the level below the floor', async () => {
     const cluster = await Cluster.prepare(
       [EVERYONE, EVERYONE, EVERYONE],
-      (node) => (node === 0 ? [] : ['-max-feature-level=10']),
+      (node) => (node === 0 ? [] : ['-max-feature-level=11']),
       previous,
     );
     onTestFinished(() => cluster.stop());
@@ -152,8 +151,8 @@ describe.skipIf(!hasRelease(PREVIOUS_RELEASE))(`beside ${PREVIOUS_RELEASE}`, () 
     const [first, ...others] = cluster.daemons as Three;
     await first.restartAs({ ...current, printsWhenOpen: 'max_feature_level on node-2, node-3' });
     for (const member of others) {
-      expect(await levelAt(member)).toBe(10);
-      expect(await ask(member.port, 'CONFIG SET max-feature-level 11')).toBe('OK');
+      expect(await levelAt(member)).toBe(11);
+      expect(await ask(member.port, 'CONFIG SET max-feature-level 12')).toBe('OK');
     }
     await serves(first);
     expect(await levelAt(first)).toBe(FLOOR_LEVEL);

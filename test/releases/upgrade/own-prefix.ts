@@ -1,15 +1,15 @@
-// Checks that the queues in a release's data get key rules, and survive eviction. The fixtures use
-// the default prefixes, so the check copies their queues under another prefix first.
+// Checks that the queues in a release's data survive eviction. Most fixtures use the default
+// prefixes, which have built-in rules, so the check also copies their queues under another prefix.
 
 import { Redis } from 'ioredis';
 import { expect } from 'vitest';
-import { KEY_RULES_LEVEL } from '../../../src/base/feature-levels.js';
 import type { KeyRulesReport } from '../../../src/base/reports/inspection.js';
 import { ask } from '../../harness/resp-client.js';
 import { eventually } from '../../harness/waiting.js';
 
-/** The flag with which the node must start. */
-export const BEFORE_KEY_RULES = `-max-feature-level=${KEY_RULES_LEVEL - 1}`;
+export async function keyRulesAt(port: number): Promise<KeyRulesReport['rules']> {
+  return (JSON.parse(await ask(port, 'KEYRULES LIST')) as KeyRulesReport).rules;
+}
 
 /** `queues` are prefixes without `helios:`, such as `mail:{q}:`. The check evicts all other keys. */
 export async function expectQueuesKept(port: number, queues: readonly string[]): Promise<void> {
@@ -27,18 +27,10 @@ export async function expectQueuesKept(port: number, queues: readonly string[]):
     }
   }
   await copying.set('own:cached', 'page').exec();
-  await redis.config('SET', 'max-feature-level', KEY_RULES_LEVEL);
-  await eventually('the queues have rules', async () => {
-    const reply = await ask(port, 'KEYRULES LIST');
-    const { rules } = (reply.startsWith('{') ? JSON.parse(reply) : { rules: [] }) as KeyRulesReport;
-    const names = rules.filter(({ kind }) => kind === 'queue').map(({ name }) => name);
-    return queues.every((queue) => names.includes(`own:${queue}`));
-  });
   await redis.config('SET', 'maxmemory-policy', 'allkeys-random', 'maxmemory', 1);
   await eventually('the cache is evicted', async () => (await redis.exists('own:cached')) === 0);
   await eventually('nothing else can be evicted', async () => {
-    const { rules } = JSON.parse(await ask(port, 'KEYRULES LIST')) as KeyRulesReport;
-    return rules.find(({ source }) => source === 'none')!.keys === 0;
+    return (await keyRulesAt(port)).find(({ source }) => source === 'none')!.keys === 0;
   });
   expect(await redis.exists(...keys)).toBe(keys.length);
   redis.disconnect();

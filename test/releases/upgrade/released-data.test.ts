@@ -4,19 +4,19 @@
 import { readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { Redis } from 'ioredis';
-import { afterAll, describe, expect, it } from 'vitest';
+import { afterAll, describe, expect, it, onTestFinished } from 'vitest';
 import { startSink } from '../../e2e/smtp/next-hop.js';
 import { startNode } from '../../e2e/smtp/node.js';
 import { allocateNodes, Cluster } from '../../harness/cluster.js';
 import { startAlone } from '../../harness/daemon.js';
-import { PREVIOUS_RELEASE, RELEASES } from '../../harness/releases.js';
+import { RELEASES } from '../../harness/releases.js';
 import { REPOSITORY } from '../../harness/repository.js';
 import { ask } from '../../harness/resp-client.js';
 import { temporaryDirectory } from '../../harness/temporary-directory.js';
 import { eventually } from '../../harness/waiting.js';
 import { cli } from '../../integration/cli/run-cli.js';
 import { fixturePath, unpackFixture } from './fixtures.js';
-import { BEFORE_KEY_RULES, expectQueuesKept } from './own-prefix.js';
+import { expectQueuesKept, keyRulesAt } from './own-prefix.js';
 import { createMember } from './released-nodes.js';
 import { hasScript, readSampleData } from './stored-data.js';
 
@@ -59,9 +59,8 @@ describe.each(RELEASES)('data of version %s', (release) => {
   it('loads on a three-node cluster that was killed', async () => {
     const data = unpackFixture(release, 'three', directory);
     const places = await allocateNodes(data, 3);
-    // In 0.1.0, operators set the memory limit on each node. After the previous release, the first
-    // start changes no setting.
-    const maxmemory = release === PREVIOUS_RELEASE ? 0 : 524_288_000;
+    // In 0.1.0, operators set the memory limit on each node. Members from 0.13.0 on have a record
+    // of their configuration, and take the limit for an edit.
     const limit = '-maxmemory=500mb';
     const members = places.map((place) => createMember(REPOSITORY, place, places, limit));
     const cluster = new Cluster(data, members);
@@ -70,7 +69,7 @@ describe.each(RELEASES)('data of version %s', (release) => {
     for (const port of cluster.ports) {
       expect(await contentsAt(port)).toEqual(expected.three);
       await eventually('the memory limit applies', async () => {
-        return (await ask(port, 'CONFIG GET maxmemory')) === `maxmemory,${maxmemory}`;
+        return (await ask(port, 'CONFIG GET maxmemory')) === 'maxmemory,524288000';
       });
     }
     expect(new Set(await cluster.digests()).size).toBe(1);
@@ -88,10 +87,25 @@ describe.each(RELEASES)('data of version %s', (release) => {
     ];
     const { code, out } = await cli(restore);
     expect([code, out]).toEqual([0, expect.stringContaining('keys')]);
-    const node = await startAlone(target, [BEFORE_KEY_RULES]);
+    const node = await startAlone(target);
     expect(await contentsAt(node.port)).toEqual(expected.one);
     await expectQueuesKept(node.port, ['mail:{q}:']);
     await node.kill();
+  });
+});
+
+// The libraries of 0.12.0 declared nothing. The fixture has their job queue under the prefix
+// `own:`, and a key of an application.
+it.each(['opened', 'restored'])('a queue of 0.12.0 gets a key rule when it is %s', async (way) => {
+  const data = unpackFixture('0.12.0', 'own-prefix', directory);
+  const dataDir = way === 'opened' ? data : `${data}-restored`;
+  if (way === 'restored') await cli(['restore', '--from', data, '--data-dir', dataDir]);
+  const node = await startAlone(dataDir);
+  onTestFinished(async () => void (await node.kill()));
+  await eventually('the queue and its list have rules', async () => {
+    const declared = (await keyRulesAt(node.port)).filter(({ source }) => source === 'declared');
+    const rules = declared.map(({ kind, name }) => `${kind} ${name}`).sort();
+    return rules.join() === 'queue own:{work}:,queue-key own:queues';
   });
 });
 

@@ -17,8 +17,8 @@ import {
 import { ModelSite } from './site.js';
 import { connectTo, installVersion, putFile } from './workstation.js';
 
-export const OLD = '0.12.0';
-export const NEW = '0.13.0';
+export const OLD = '0.13.0';
+export const NEW = '0.14.0';
 /** Arguments of `init`. A capital letter is a host. */
 export const SINGLE = 'A --backup-to=/srv/backups';
 export const THREE = 'A B C --backup-to=/srv/backups';

@@ -105,8 +105,8 @@ function checkConfig({ files, warnings }: Invocation, version: string, args: str
     check(mayRead, `EACCES: ${named}`);
   }
   check(!text.includes('fault: is invalid'), `${path} is invalid`);
-  // In the model, this setting is new in 0.13.0.
-  const isUnknown = version !== '0.13.0' && text.includes('tcp_keepalive');
+  // In the model, this setting is new in 0.14.0.
+  const isUnknown = version !== '0.14.0' && text.includes('tcp_keepalive');
   check(!isUnknown, `${path}:1:1: atlas.tcp_keepalive: unknown key`);
   if (text.includes('fault: is deprecated')) warnings.push('a setting is deprecated');
 }

@@ -13,8 +13,8 @@ import { planLines } from '../../../src/deploy/rollout/plan-text.js';
 import { ownBackups } from '../../../src/deploy/rollout/uninstall.js';
 import type { DeployOptions } from '../../../src/deploy/run.js';
 
-const OLD = '0.12.0-old';
-const OWN = '0.13.0-own';
+const OLD = '0.13.0-old';
+const OWN = '0.14.0-own';
 const OURS = 'aaaaaaaa-0000-0000-0000-111111111111';
 const OTHER = 'bbbbbbbb-0000-0000-0000-222222222222';
 const BACKUP: RestoredShard = {
@@ -77,7 +77,7 @@ function node(
   more: Partial<SurveyedNode> = {},
 ): SurveyedNode {
   const installed: HostFindings = {
-    version: '0.13.0',
+    version: '0.14.0',
     release: OWN,
     releases: [OLD, OWN],
     role: 'voter',
@@ -99,14 +99,14 @@ function node(
 }
 
 const EMPTY = { version: '', release: '', releases: [], role: null, data: null };
-const ON_OLD = { version: '0.12.0', release: OLD, releases: [OLD], isCapped: false };
+const ON_OLD = { version: '0.13.0', release: OLD, releases: [OLD], isCapped: false };
 const REPLICA = { role: 'replica' } as const;
 const LEAVING = { place: 'leaving' } as const;
 const serving = (number: number, cluster = OURS, keys = 5, found: Partial<HostFindings> = {}) =>
   node(
     number,
     { service: 'running', data: dataOf(cluster, 200), ...found },
-    { store: { isServing: true, version: '0.13.0', level: 11, cluster, keys, hasData: keys > 0 } },
+    { store: { isServing: true, version: '0.14.0', level: 12, cluster, keys, hasData: keys > 0 } },
   );
 const three = (make: (number: number) => SurveyedNode) => [1, 2, 3].map(make);
 
@@ -196,10 +196,10 @@ describe('each mode in each state of the hosts', () => {
   });
 
   it('says what each host has', () => {
-    const build = { release: '0.13.0+abc-own' };
+    const build = { release: '0.14.0+abc-own' };
     const nodes = [serving(1, OURS, 5, build), node(2, EMPTY), node(3, null)];
     expect(planLines(nodes, () => '').filter((line) => line.includes('now:'))).toEqual([
-      '  now:   Helios 0.13.0+abc, voter, serving; cluster aaaaaaaa, last write at 1970-01-01T00:00:02.000Z (entry 200)',
+      '  now:   Helios 0.14.0+abc, voter, serving; cluster aaaaaaaa, last write at 1970-01-01T00:00:02.000Z (entry 200)',
       '  now:   not installed; no data',
       '  now:   unreachable over ssh',
     ]);
@@ -249,8 +249,8 @@ describe('a restore', () => {
           ...serving(1),
           store: {
             isServing: true,
-            version: '0.13.0',
-            level: 11,
+            version: '0.14.0',
+            level: 12,
             cluster: OTHER,
             keys: 12,
             hasData: false,
@@ -341,7 +341,7 @@ describe('the release', () => {
   it('stays capped in a restart before the upgrade is final', () => {
     expect(releasePlan(MODES.restart, STATES.serving)).toMatchObject({
       fallback: OLD,
-      levelCap: 11,
+      levelCap: 12,
     });
   });
 

@@ -279,10 +279,10 @@ describe('findingsIn', () => {
   });
 
   it.each([
-    ['0.11.0', 'Stop all members'],
-    ['0.12.0', 'Finish the rolling upgrade'],
-  ])('advises members of %s and 0.13.0: %s', (older, advice) => {
-    const members = [older, older, '0.13.0'].map((version, i) =>
+    ['0.12.0', 'Stop all members'],
+    ['0.13.0', 'Finish the rolling upgrade'],
+  ])('advises members of %s and 0.14.0: %s', (older, advice) => {
+    const members = [older, older, '0.14.0'].map((version, i) =>
       member(`node-${i}`, { helios_version: version }),
     );
     expect(findingsIn({ members, leader: 'node-0', term: 1, at: 0 })).toMatchObject([

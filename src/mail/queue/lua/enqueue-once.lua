@@ -74,8 +74,6 @@ for _, message in ipairs(newMessages) do
   if match(word, '^[!?]') then
     wordOf[name] = word
   else
-    -- A proxy has replayed a message that a node of 0.12.0 had queued without its key.
-    if word ~= '+' then wordOf[name] = word .. ':' .. message.fingerprint end
     call('SET', name, wordOf[name], 'PX', KEY_LIFETIME_MS)
     message.usage.added = message.usage.added + 1
   end

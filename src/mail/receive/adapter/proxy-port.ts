@@ -26,7 +26,6 @@ const HANDSHAKE_TIMEOUT_MS = 10_000;
 const KEY_REFRESH_MS = 2_000;
 /** Maximum unauthenticated connections. Beyond this, the oldest is closed. */
 const UNAUTHENTICATED_MAX = 200;
-const INVALID_HANDSHAKE = 'Invalid handshake from a proxy; upgrade it if it is older than 0.12.0';
 
 export class ProxyPort {
   /** 0 unless it is listening. */
@@ -110,7 +109,7 @@ export class ProxyPort {
   #beginSession(socket: TLSSocket, text: string): void {
     const hello = parseHandshake(text);
     if (hello === null) {
-      this.#options.log.warn(INVALID_HANDSHAKE, { line: text.slice(0, 200) });
+      this.#options.log.warn('Invalid handshake from a proxy', { line: text.slice(0, 200) });
       socket.destroy();
       return;
     }

@@ -155,7 +155,7 @@ function stateOf(key: string, value: Value, feeds: readonly ChangeFeed[]): KeySt
     for (const feed of feeds) {
       if (!feed.includesValueOf(length)) continue;
       const text = textOf(value);
-      // A mail program of 0.12.0 does not declare its secret.
+      // Mail programs up to 0.12.0 did not declare their secret.
       return { key, type, text: isProxySecret(key, text) ? null : text };
     }
   }

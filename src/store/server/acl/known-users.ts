@@ -6,7 +6,6 @@
 // users, and each later line the users that have changed since. The file is rewritten when the
 // changes outgrow the first line.
 
-import { USER_CHANGES_LEVEL } from '../../../base/feature-levels.js';
 import type { Logger } from '../../../observe/logger.js';
 import { sha256 } from '../../../platform/crypto/checksum.js';
 import { appendTo, type Disk, syncFile } from '../../../platform/files/disk.js';
@@ -75,8 +74,7 @@ export class KnownUsers {
       this.#isDirty = false;
       const names = [...this.#unsavedNames];
       this.#unsavedNames.clear();
-      // After a rollback, 0.12.0 would ignore a file with more than one line.
-      const appends = this.#room > 0 && this.#users.level >= USER_CHANGES_LEVEL;
+      const appends = this.#room > 0;
       await (appends ? this.#append(names) : this.#rewrite()).catch((error: unknown) => {
         this.#room = 0;
         // A rewrite may succeed where the append has failed, for example if the file is gone.

@@ -9,11 +9,7 @@ import {
 import { constantTimeEqual } from '../../../platform/crypto/checksum.js';
 import { SYNTAX } from '../../commands/errors.js';
 import type { Args, CommandFlag } from '../../commands/spec.js';
-import { isHex256 } from '../../machine/sharding/shard-secrets.js';
 import { REMOVED } from '../../machine/sharding/slot-state.js';
-import { EncryptedConnection } from '../../platform/connections/encrypted-connection.js';
-import { LinkCipher } from '../../platform/connections/link-cipher.js';
-import { SealingKey } from '../../platform/sealed-box.js';
 import { OK, type Reply } from '../../resp/reply.js';
 import type { Client } from '../client.js';
 import { DEFERRED, type ServerCommand, type ServerResult } from '../command.js';
@@ -22,7 +18,7 @@ import type { Server } from '../server.js';
 import { proofOf } from '../sharding/link.js';
 import { ANONYMOUS_KEY, UserKeys } from '../sharding/link-encryption.js';
 import { Shards } from '../sharding/shards.js';
-import { rowsOf } from './row.js';
+import { refusal, rowsOf } from './row.js';
 import { NOT_A_SHARD, UNSHARDED } from './shards.js';
 
 const row = rowsOf('cluster', 'connection');
@@ -66,22 +62,6 @@ function startTls(client: Client, [, , kind = '', ...rest]: Args, server: Server
   }
 }
 
-/** For shards of 0.12.0: answers a public key with a new one, and encrypts what follows. */
-function encryptLink(client: Client, [, , theirs = '']: Args, server: Server): ServerResult {
-  const shards = Shards.of(server);
-  if (shards === null) return UNSHARDED;
-  if (!isHex256(theirs) || client.binding !== '' || client.isInProcess) return SYNTAX;
-  const own = new SealingKey(shards.randomText());
-  let cipher: LinkCipher;
-  try {
-    cipher = new LinkCipher(own, theirs, 'acceptor');
-  } catch {
-    return SYNTAX;
-  }
-  client.encrypt(own.publicKey, (plain) => new EncryptedConnection(plain, cipher));
-  return DEFERRED;
-}
-
 function beginHandshake(client: Client, [, , shard, theirs]: Args, server: Server): Reply {
   const shards = Shards.of(server);
   const { map, secrets } = server.group.machine.slots;
@@ -111,6 +91,8 @@ function verifyProof(client: Client, [, , proof]: Args, server: Server): Reply {
   return OK;
 }
 
+const ENCRYPT_REMOVED = refusal('GROUPS ENCRYPT was removed: upgrade and finalize every shard');
+
 const HANDSHAKE_FLAGS: readonly CommandFlag[] = ['noscript', 'no_auth', 'no_multi', 'fast'];
 
 export const shardHandshakeCommands: readonly ServerCommand[] = [
@@ -120,7 +102,8 @@ export const shardHandshakeCommands: readonly ServerCommand[] = [
     hides: (at) => at > 2,
     docs: ['7.2.0', 'O(1)', 'Starts TLS with a pre-shared key between two shards.'],
   }),
-  row('groups|encrypt', 3, HANDSHAKE_FLAGS, encryptLink, {
+  // Scripts can read this row, and stored ACL rules may name it.
+  row('groups|encrypt', 3, HANDSHAKE_FLAGS, () => ENCRYPT_REMOVED, {
     level: ENCRYPTED_LINKS_LEVEL,
     docs: ['7.2.0', 'O(1)', 'Encrypts a connection between two shards.'],
   }),

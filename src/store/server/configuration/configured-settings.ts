@@ -10,7 +10,7 @@
 // cluster is its own, and its password only if the cluster never had one.
 
 import { nextBackoffMs } from '../../../base/async/backoff.js';
-import { FLOOR_LEVEL, SETTING_EDITS_LEVEL } from '../../../base/feature-levels.js';
+import { FLOOR_LEVEL } from '../../../base/feature-levels.js';
 import type { Logger } from '../../../observe/logger.js';
 import type { Disk } from '../../../platform/files/disk.js';
 import { NODE, UNLESS_PASSWORD_KNOWN, UNLESS_PASSWORD_SET } from '../../machine/acl/users.js';
@@ -49,10 +49,6 @@ interface StartFacts {
 
 const RETRY_MS = 250;
 const RETRY_MS_MAX = 10_000;
-
-const OWNER_NOT_UPGRADED = new ErrorReply(
-  `ERR the shard that owns slot 0 has not reached feature level ${SETTING_EDITS_LEVEL}`,
-);
 
 export class ConfiguredSettings {
   readonly #options: SettingsOptions;
@@ -106,6 +102,7 @@ export class ConfiguredSettings {
   poll(server: Server): void {
     const { group, clock } = server;
     this.#start ??= startFactsOf(server);
+    if (group.machine.level < FLOOR_LEVEL) return;
     const isDone =
       this.#compared?.config === this.#config && this.#compared.level === group.machine.level;
     if (isDone || this.#isComparing || clock.monotonic() < this.#retry.at) return;
@@ -140,8 +137,7 @@ export class ConfiguredSettings {
       return;
     }
     this.#record = now;
-    // A rollback to 0.12.0 would leave an outdated record behind.
-    if (level >= SETTING_EDITS_LEVEL) await this.#file.save(now);
+    await this.#file.save(now);
     this.#compared = { config, level };
     this.#retry = { at: 0, delayMs: 0, error: '' };
     this.#options.hold.release(this);
@@ -160,21 +156,17 @@ export class ConfiguredSettings {
     before: ConfiguredValues | null,
     hash: string,
   ): Promise<ErrorReply | null> {
-    const { level, users, settings } = server.group.machine;
-    const isKnown = (): boolean => hasPassword(server, hash) || settings.history.wasRevoked(hash);
-    if (hash === '' || isKnown()) return null;
+    const { users, settings } = server.group.machine;
+    if (hash === '' || hasPassword(server, hash) || settings.history.wasRevoked(hash)) return null;
     const setDefault = async (...rules: readonly string[]) =>
       errorIn(await propose(server, setUserCommand('default', rules)));
     if (users.default.passwordSince === 0 && ownsSettings(server))
       return setDefault(UNLESS_PASSWORD_SET, ...passwordRules(hash));
     if (!this.#ordersPassword(server, before, hash)) return null;
     const follows = this.#config.requirepassFollow;
-    // Members of 0.12.0 do not know the condition.
-    const condition = level >= SETTING_EDITS_LEVEL ? UNLESS_PASSWORD_KNOWN : [];
-    const error = await setDefault(...condition, ...(follows ? [`#${hash}`] : passwordRules(hash)));
+    const rules = follows ? [`#${hash}`] : passwordRules(hash);
+    const error = await setDefault(...UNLESS_PASSWORD_KNOWN, ...rules);
     if (error !== null) return error;
-    // An owner at the level of 0.12.0 skips the command.
-    if (!isKnown()) return OWNER_NOT_UPGRADED;
     const action = follows ? 'ACL SETUSER default' : 'CONFIG SET requirepass';
     if (hasPassword(server, hash)) this.#options.audit(`${action} (redacted)`);
     return null;
@@ -182,12 +174,9 @@ export class ConfiguredSettings {
 
   /** True if the configured password is to change that of a cluster that already has one. */
   #ordersPassword(server: Server, before: ConfiguredValues | null, hash: string): boolean {
-    const mayAdd = this.#config.requirepassFollow && ownsSettings(server);
+    if (before !== null) return isEditedPassword(before, hash);
     // A restored cluster must accept the password that its clients read from the same file.
-    if (before === null) return mayAdd && this.#start!.wasAlone;
-    // At the level of 0.12.0, only `requirepass_follow` changes a password.
-    const appliesEdits = mayAdd || server.group.machine.level >= SETTING_EDITS_LEVEL;
-    return appliesEdits && isEditedPassword(before, hash);
+    return this.#config.requirepassFollow && ownsSettings(server) && this.#start!.wasAlone;
   }
 
   /** As in Redis, no login with the old password outlives the restart that replaces it. */
@@ -209,16 +198,15 @@ export class ConfiguredSettings {
     const { wasAlone, hadOldLog } = this.#start!;
     const lacksSettings = (wasAlone || hadOldLog) && server.group.machine.settings.areInitial;
     if (!ownsSettings(server) || !(isAlone(server) || lacksSettings)) return null;
-    return setPlainly(server, differingSettings(server, config));
+    const pairs = differingSettings(server, config);
+    if (pairs.length === 0) return null;
+    return errorIn(await propose(server, ['CONFIG', 'SET', ...pairs.flat()]));
   }
 
   async #writeEdits(server: Server, edits: readonly SettingEdit[]): Promise<ErrorReply | null> {
     if (edits.length === 0) return null;
-    const { level, settings } = server.group.machine;
+    const { settings } = server.group.machine;
     const pairs = edits.flatMap(({ name, to }): ConfigPair[] => (to === null ? [] : [[name, to]]));
-    // At the level of 0.12.0, only a single node follows its file.
-    if (level < SETTING_EDITS_LEVEL)
-      return isAlone(server) && ownsSettings(server) ? setPlainly(server, pairs) : null;
     const reply = await propose(server, editsCommand(edits));
     if (reply instanceof ErrorReply) return reply;
     const changed = String(reply).split(' ');
@@ -304,11 +292,6 @@ function editsBetween(before: ConfiguredValues, now: ConfiguredValues): SettingE
     const to = now.values[name] ?? null;
     return from === to ? [] : [{ name, from, to, since: before.since }];
   });
-}
-
-async function setPlainly(server: Server, pairs: ConfigPair[]): Promise<ErrorReply | null> {
-  if (pairs.length === 0) return null;
-  return errorIn(await propose(server, ['CONFIG', 'SET', ...pairs.flat()]));
 }
 
 /** Resolves with the reply once this node has applied the command. */

@@ -10,10 +10,7 @@
 
 import type { Connection } from '../../../platform/network/net.js';
 import type { User } from '../../machine/acl/users.js';
-import { EncryptedConnection } from '../../platform/connections/encrypted-connection.js';
-import { LinkCipher } from '../../platform/connections/link-cipher.js';
 import type { PskTls } from '../../platform/connections/psk-tls.js';
-import { SealingKey } from '../../platform/sealed-box.js';
 import { type Access, hashOf } from '../settings/access.js';
 import { FOREIGN_PEER, type LinkEncryption } from './link.js';
 
@@ -78,14 +75,4 @@ export class UserKeys {
     this.#keysByHash.set(user, keys);
     return Promise.all(keys.values());
   }
-}
-
-/** The cipher of 0.12.0. `randomText` must be new for each link. */
-export function legacyEncryption(randomText: string): LinkEncryption {
-  const key = new SealingKey(randomText);
-  return {
-    request: ['GROUPS', 'ENCRYPT', key.publicKey],
-    start: async (plain, theirs) =>
-      new EncryptedConnection(plain, new LinkCipher(key, theirs, 'dialer')),
-  };
 }

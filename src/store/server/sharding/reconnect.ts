@@ -63,7 +63,7 @@ async function findMember(
 ): Promise<Endpoint | null> {
   let needsLogin: Endpoint | null = null;
   for (const at of members.map((member) => shards.endpointOf(member))) {
-    const link = shards.connect(at, id);
+    const link = shards.connect(at);
     try {
       await shards.prove(link, id);
       return at;
@@ -83,7 +83,7 @@ async function reconnectAt(
   shard: string | null,
   login: Login,
 ): Promise<Gossip | null> {
-  const link = shards.connect(at, shard);
+  const link = shards.connect(at);
   try {
     try {
       await shards.prove(link, shard);

@@ -2,7 +2,6 @@
 // slots, runs slot migrations (resharding), and deletes the keys that they leave behind. None of
 // this runs in an unsharded cluster.
 
-import { SHARD_TLS_LEVEL } from '../../../base/feature-levels.js';
 import { hasErrorCode } from '../../../base/protocol/error-replies.js';
 import { formatSlots } from '../../../base/protocol/key-slot.js';
 import { type Endpoint, formatEndpoint } from '../../../config/endpoint.js';
@@ -28,7 +27,7 @@ import { type Gossip, ownedRanges, requireFloor, type ShardsHost } from './host.
 import { InboundLinks } from './inbound-links.js';
 import { Keyring } from './keyring.js';
 import { type Connector, RefusedError, ShardLink, sanitizeErrorMessage } from './link.js';
-import { type LinkTrust, legacyEncryption, tlsEncryption } from './link-encryption.js';
+import { type LinkTrust, tlsEncryption } from './link-encryption.js';
 import { deleteOldKeys } from './old-keys.js';
 import { Rebalancer } from './rebalance/rebalancer.js';
 import { acceptRemoval } from './removal.js';
@@ -78,8 +77,6 @@ export class Shards implements ShardsHost {
   readonly #parts: ShardsParts;
   /** By shard id. */
   readonly #links = new Map<string, Promise<ShardLink>>();
-  /** The shards whose link was opened with the cipher of 0.12.0. */
-  readonly #legacyLinks = new Set<string>();
   readonly #gossipedAt = new Map<string, number>();
   readonly #failureDetector = new ShardFailureDetector();
   readonly #runningTasks = new Set<string>();
@@ -378,7 +375,7 @@ export class Shards implements ShardsHost {
   }
 
   async #meetShardAt(at: Endpoint, accepts: (shard: string) => boolean): Promise<string> {
-    const link = this.connect(at, null);
+    const link = this.connect(at);
     try {
       const shard = await this.prove(link, null);
       if (!accepts(shard)) throw new Error('the peer is not a shard of this cluster');
@@ -456,10 +453,8 @@ export class Shards implements ShardsHost {
   }
 
   #linkTo(shard: string): Promise<ShardLink> {
-    this.#upgradeLink(shard);
     const known = this.#links.get(shard);
     if (known !== undefined) return known;
-    if (!this.#speaksTls(shard)) this.#legacyLinks.add(shard);
     const link = this.openLink(shard);
     this.#links.set(shard, link);
     const forget = (): void => {
@@ -475,7 +470,7 @@ export class Shards implements ShardsHost {
     const { map } = this.slots;
     let failure = new Error('no member of the shard is known');
     for (const member of map?.shards.get(shard)?.members ?? []) {
-      const link = this.connect(this.endpointOf(member), shard);
+      const link = this.connect(this.endpointOf(member));
       try {
         await this.prove(link, shard);
         return link;
@@ -499,43 +494,20 @@ export class Shards implements ShardsHost {
     return { host, port: this.#parts.tls ? tlsPort : port };
   }
 
-  /** Connects to a shard of this cluster. `shard`: its id, or null for any. */
-  connect(to: Endpoint, shard: string | null, answerMs?: number): ShardLink {
-    return this.#connect(to, shard, { founding: this.slots.secret }, answerMs);
+  /** Connects to a shard of this cluster. */
+  connect(to: Endpoint, answerMs?: number): ShardLink {
+    return this.#connect(to, { founding: this.slots.secret }, answerMs);
   }
 
   /** Connects to a node that need not have a shard secret. It must know the login, if any. */
   connectWithLogin(to: Endpoint, login: readonly string[], answerMs?: number): ShardLink {
-    return this.#connect(to, null, { login }, answerMs);
+    return this.#connect(to, { login }, answerMs);
   }
 
-  #connect(to: Endpoint, shard: string | null, trust: LinkTrust, answerMs?: number): ShardLink {
+  #connect(to: Endpoint, trust: LinkTrust, answerMs?: number): ShardLink {
     const { net, tls } = this.#parts;
     if (tls) return this.connectToServer(to, answerMs);
-    const encryption = this.#speaksTls(shard)
-      ? tlsEncryption(this.pskTls, trust)
-      : legacyEncryption(this.randomText());
-    return new ShardLink(net, this.server.clock, to, answerMs, encryption);
-  }
-
-  /**
-   * False towards shards of 0.12.0, and at their level. Only recorded levels decide, so no reply of
-   * a peer can cause a downgrade. An unidentified peer may be any of the shards.
-   */
-  #speaksTls(shard: string | null): boolean {
-    const all = [...(this.slots.map?.shards.values() ?? [])];
-    const named = all.filter(({ id }) => id === shard);
-    return (
-      this.server.group.machine.level >= SHARD_TLS_LEVEL &&
-      (named.length > 0 ? named : all).every(({ level = 0 }) => level >= SHARD_TLS_LEVEL)
-    );
-  }
-
-  /** Replaces a link that still has the cipher of 0.12.0 once both of its ends have TLS. */
-  #upgradeLink(shard: string): void {
-    if (!this.#legacyLinks.has(shard) || !this.#speaksTls(shard)) return;
-    this.#legacyLinks.delete(shard);
-    this.#retireLink(shard);
+    return new ShardLink(net, this.server.clock, to, answerMs, tlsEncryption(this.pskTls, trust));
   }
 
   #retireLink(shard: string): void {

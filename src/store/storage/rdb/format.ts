@@ -86,7 +86,7 @@ export const LIST_CONTAINER = { plain: 1, packed: 2 } as const;
  */
 export const ENCODING_HINT = 'helios-encoding';
 
-/** In a stream's hint, precedes the idempotent IDs. 0.12.0 reads no further than the comma. */
+/** In a stream's hint, precedes the idempotent IDs. */
 export const IDEMPOTENCY_MARK = ',;';
 
 /** The context for decoding a value. */

@@ -1,4 +1,4 @@
-// A leader of 0.12.0 keeps its cluster below FLOOR_LEVEL while a member is absent. This node serves
+// A leader of 0.13.0 keeps its cluster below FLOOR_LEVEL while a member is absent. This node serves
 // no client there, so it asks for the leadership, and then raises the level itself.
 
 import { FLOOR_LEVEL } from '../../../base/feature-levels.js';

@@ -45,14 +45,8 @@ it('a node reads and parses only the overrides that have changed', async () => {
   expect(await store.command('hlen', KEY)).toBe(301);
 });
 
-it('a node reads all overrides after a change by 0.12.0, many changes or a flush', async () => {
+it('a node reads all overrides after many changes or a flush', async () => {
   const { store, set, cache, maxOf } = await manyOverrides();
-  const old = JSON.stringify({ limit: 'user', target: 'tenant1', max: '30' });
-  await store.command('hset', KEY, 'user tenant1', old, 'version', '0123456789012345');
-  await set('tenant2', 40);
-  await cache.refresh();
-  expect(['tenant1', 'tenant2'].map(maxOf)).toEqual([30, 40]);
-
   const names = Array.from({ length: 25 }, (_, at) => `tenant${at}`);
   await Promise.all(names.map((name) => set(name, 50)));
   await cache.refresh();

@@ -1,18 +1,14 @@
 // The key of report tokens is sealed while all nodes can open it, and is never lost on the way.
 
-import { join } from 'node:path';
-import { afterAll, beforeAll, beforeEach, expect, it, onTestFinished } from 'vitest';
-import type { StoreCalls } from '../../../../src/client/connection/call-policy.js';
+import { afterAll, beforeAll, beforeEach, expect, it } from 'vitest';
 import { connectStore } from '../../../../src/client/connection/connect-store.js';
 import type { ClusterNode } from '../../../../src/client/coordination/view.js';
 import { mailKeys } from '../../../../src/mail/keys.js';
 import { ReportKey } from '../../../../src/mail/lists/report-key.js';
 import { Sealer } from '../../../../src/mail/lists/sealing.js';
-import { SharedKey } from '../../../../src/mail/lists/shared-key.js';
 import { systemEntropy } from '../../../../src/platform/crypto/entropy.js';
 import { removeStore, startSingleStore, urlOf } from '../../../e2e/smtp/store.js';
-import { type Daemon, startAlone } from '../../../harness/daemon.js';
-import { temporaryDirectory } from '../../../harness/temporary-directory.js';
+import type { Daemon } from '../../../harness/daemon.js';
 
 const NAMESPACE = 'mail:';
 const { reportKey, sealedReportKey } = mailKeys(NAMESPACE);
@@ -37,16 +33,9 @@ function heartbeat(lists: object): ClusterNode {
   return { id: 'a', state: 'failed', isRunning: true, until: 0, start: '', facts: { lists } };
 }
 
-const current = ({ ids }: Sealer): ClusterNode => heartbeat({ secrets: ids, opensReportKey: true });
-const UPGRADED = [current(sealer)];
-const MIXED = [...UPGRADED, heartbeat({ secrets: sealer.ids })];
-
-/** As a node of 0.12.0 shares the key. */
-async function startOldNode(): Promise<SharedKey> {
-  const key = new SharedKey(store as unknown as StoreCalls, reportKey);
-  await key.refresh();
-  return key;
-}
+const current = ({ ids }: Sealer): ClusterNode => heartbeat({ secrets: ids });
+const WITH_SECRET = [current(sealer)];
+const MIXED = [...WITH_SECRET, heartbeat({ secrets: [] })];
 
 /** A node reads the key before its first heartbeat. */
 async function startNode(own: Sealer | null = sealer): Promise<ReportKey> {
@@ -66,46 +55,33 @@ it('gives nodes that start together one key, which is never stored in plain text
   expect(await isReadable(first.all[0]!)).toBe(false);
 });
 
-it('seals the key of 0.12.0 only after the last such node has stopped', async () => {
-  const key = (await startOldNode()).bytes!;
+it('seals a plain key only after the last node without the secret has stopped', async () => {
+  const key = (await startNode(null)).all[0]!;
   const node = await startNode();
   await node.refresh(sealer, MIXED);
   expect(await isReadable(key)).toBe(true);
-  await node.refresh(sealer, UPGRADED);
+  await node.refresh(sealer, WITH_SECRET);
   expect(await isReadable(key)).toBe(false);
   expect((await startNode()).all).toEqual([key]);
 });
 
-it('keeps the key readable while the cluster can roll back to 0.12.0', async () => {
-  const pinned = await startAlone(join(temporaryDirectory(), 'data'), ['-max-feature-level=11']);
-  onTestFinished(() => removeStore(pinned));
-  const client = await connectStore(urlOf(pinned), { commandTimeoutMs: 30_000 });
-  onTestFinished(() => client.close());
-  const node = new ReportKey(client, NAMESPACE, systemEntropy);
-  await node.refresh(sealer, []);
-  await node.refresh(sealer, UPGRADED);
-  const rolledBack = new SharedKey(client as unknown as StoreCalls, reportKey);
-  await rolledBack.refresh();
-  expect([rolledBack.bytes]).toEqual(node.all);
-});
-
-it('hands the key to a node that is rolled back, whose heartbeat comes late', async () => {
+it('hands the key to a node without the secret, whose heartbeat comes late', async () => {
   const node = await startNode();
   const [key] = node.all;
-  const old = await startOldNode();
-  const interim = old.bytes;
-  await node.refresh(sealer, UPGRADED);
-  await old.refresh();
+  const other = await startNode(null);
+  const [interim] = other.all;
+  await node.refresh(sealer, WITH_SECRET);
+  await other.refresh(null, MIXED);
   await node.refresh(sealer, MIXED);
-  await old.refresh();
-  expect(old.bytes).toEqual(key);
+  await other.refresh(null, MIXED);
+  expect(other.all).toEqual([key]);
   expect(node.all).toEqual([key, interim]);
 });
 
-it('accepts the tokens from before and after a rollback of all nodes', async () => {
+it('accepts the tokens from before and during a time in which no node had the secret', async () => {
   const [before] = (await startNode()).all;
-  const during = (await startOldNode()).bytes;
-  await (await startNode()).refresh(sealer, UPGRADED);
+  const [during] = (await startNode(null)).all;
+  await (await startNode()).refresh(sealer, WITH_SECRET);
   expect((await startNode()).all).toEqual([during, before]);
 });
 
@@ -113,9 +89,8 @@ it('shares the key with a node that has no secret', async () => {
   const node = await startNode();
   const [key] = node.all;
   const other = await startNode(null);
-  const nodes = [...UPGRADED, heartbeat({ secrets: [], opensReportKey: true })];
-  await node.refresh(sealer, nodes);
-  await other.refresh(null, nodes);
+  await node.refresh(sealer, MIXED);
+  await other.refresh(null, MIXED);
   expect(other.all).toEqual([key]);
 });
 
@@ -133,6 +108,6 @@ it('survives a start with the wrong secret, and a flush', async () => {
   await startNode(new Sealer([NEW_SECRET]));
   expect((await startNode()).all).toEqual(keys);
   await store.command('del', sealedReportKey);
-  await node.refresh(sealer, UPGRADED);
+  await node.refresh(sealer, WITH_SECRET);
   expect((await startNode()).all).toEqual(keys);
 });

@@ -97,20 +97,6 @@ it('shows a deletion at once, even that of one recipient', async () => {
   }
 });
 
-it('counts the queue itself when only nodes of 0.12.0 have taken the recent turns', async () => {
-  const { store, control, add, advance, takeTurn, expectSavedSummary } = await longQueue();
-  await takeTurn();
-  await add(1, () => ['ann@new.test']);
-  const key = 'mail:{q}:census:backlog';
-  const { value } = JSON.parse(String(await store.command('get', key)));
-  await store.command('set', key, JSON.stringify({ at: await advance(MINUTE_MS), value }));
-  expect(await control.summary({}, 'to')).toEqual({
-    domains: expect.arrayContaining([expect.objectContaining({ domain: 'new.test' })]),
-  });
-  await takeTurn();
-  await expectSavedSummary();
-});
-
 it('counts a message once if the scan repeats it, as HSCAN may while the queue shrinks', async () => {
   const { store, control } = await longQueue();
   const exact = await control.summary({}, 'to');

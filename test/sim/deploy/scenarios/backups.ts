@@ -34,9 +34,9 @@ export function testBackups(): void {
   });
 
   it.each([
-    ['a running node without a schedule', '', false, '/var/backups/helios/before-0.13.0'],
-    ['a stopped node', '/srv/backups', true, '/srv/backups/before-0.13.0'],
-    ['a stopped node with a bucket', 's3://bucket', true, '/var/backups/helios/before-0.13.0'],
+    ['a running node without a schedule', '', false, '/var/backups/helios/before-0.14.0'],
+    ['a stopped node', '/srv/backups', true, '/srv/backups/before-0.14.0'],
+    ['a stopped node with a bucket', 's3://bucket', true, '/var/backups/helios/before-0.14.0'],
   ])('backs up %s before an upgrade', async (_, backupTo, isStopped, folder) => {
     const op = await Operator.create(SINGLE);
     op.set('backup_to', backupTo);
@@ -63,7 +63,7 @@ export function testBackups(): void {
       if (to.startsWith('s3')) await op.deploy('--uninstall --delete-backups', 0, `${to} are kept`);
       else
         expect((await cli(['backup', 'list', `--from=${op.directory}`])).error).toContain(
-          'node-1: /srv/backups/before-0.13.0/',
+          'node-1: /srv/backups/before-0.14.0/',
         );
     },
   );
@@ -78,7 +78,7 @@ export function testBackups(): void {
       '--rollback',
       0,
       NO_KEY,
-      'backing up to /var/lib/helios/atlasd/copy-before-0.12.0',
+      'backing up to /var/lib/helios/atlasd/copy-before-0.13.0',
     );
     op.site.hosts.clear();
     vi.spyOn(keys, 'readBackupKeys').mockResolvedValue([{ identity: '', recipient: RECIPIENT }]);
@@ -154,9 +154,9 @@ export function testRestores(): void {
     const save = (data: object) =>
       putFile(`${op.directory}-data/${DATA_FILE}`, JSON.stringify(data));
     const data = withWrite({ ...op.site.served!, cluster: op.site.newClusterId() });
+    save({ ...data, level: 13 });
+    await op.deploy(flags, 1, 'has feature level 13, but the hosts would run level 12');
     save({ ...data, level: 12 });
-    await op.deploy(flags, 1, 'has feature level 12, but the hosts would run level 11');
-    save({ ...data, level: 11 });
     await op.deploy(flags, 0, ...RESTORED);
     await op.deploy(flags, 0, 'so it is not restored again. To set its data aside');
     save(withWrite(data));

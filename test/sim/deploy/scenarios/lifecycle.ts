@@ -47,7 +47,7 @@ export function testLifecycle(): void {
     for (const path of ['/usr/local/sbin/.helios-atlasd', '/opt/helios/.helios-atlasd-new/a'])
       files.put(path, '');
     await op.deploy('', 0, 'has served clients before');
-    expect(files.names('/opt/helios/releases/0.13.0-model')).toEqual(['bin', 'package.json']);
+    expect(files.names('/opt/helios/releases/0.14.0-model')).toEqual(['bin', 'package.json']);
   });
 
   it('uninstalls no member, and deletes nothing unasked', async () => {
@@ -65,7 +65,7 @@ export function testLifecycle(): void {
     );
     expect([files.existsSync('/etc/helios/ca.pem'), op.host('A').versionOf('helios-cli')]).toEqual([
       true,
-      '0.12.0',
+      '0.13.0',
     ]);
     const put = (path: string, bytes: Buffer) => files.put(path, bytes);
     const other = writeModelBackup(put, '/srv/backups', { ...data!, cluster: 'other' }, 'node-1');

@@ -4,7 +4,7 @@ import { expect, it, vi } from 'vitest';
 import * as floor from '../../../../src/deploy/release/upgrade-floor.js';
 import { NEW, OLD, Operator, RESTORED, WITH_MAIL } from '../operator.js';
 
-const OLDER = '0.11.0';
+const OLDER = '0.12.0';
 const STOP_STORES = 'on a.invalid, b.invalid, c.invalid: systemctl stop helios-atlasd';
 const STOP_MAIL = 'on m.invalid: systemctl stop helios-smtp';
 
@@ -29,7 +29,7 @@ async function unfinalized(): Promise<Operator> {
   const op = await deployedWith(OLDER);
   op.version = OLD;
   await op.deploy('', 0, 'The upgrade is not final');
-  expect(levelOf(op)).toBe(10);
+  expect(levelOf(op)).toBe(11);
   op.version = NEW;
   return op;
 }
@@ -45,7 +45,7 @@ export function testOldReleases(): void {
     await op.deploy('', 1, 'on c.invalid: systemctl stop helios-atlasd');
     op.stop('C');
     await op.deploy('', 0, 'node-3: backing up', `verified Helios ${NEW} on 4 nodes`);
-    expect([op.site.served, levelOf(op)]).toEqual([data, 12]);
+    expect([op.site.served, levelOf(op)]).toEqual([data, 13]);
     await op.deploy('--rollback', 1, 'no previous release');
   });
 
@@ -62,7 +62,7 @@ export function testOldReleases(): void {
     const op = await unfinalized();
     op.stop('A', 'B', 'C');
     await op.deploy('', 0, `with --rollback to return to ${OLD}`);
-    expect(levelOf(op)).toBe(11);
+    expect(levelOf(op)).toBe(12);
   });
 
   it('installs this version when it restores stopped hosts of an older release', async () => {

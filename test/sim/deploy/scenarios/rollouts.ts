@@ -161,8 +161,8 @@ export function testRollouts(): void {
     await op.deploy('', 4, 'the reload failed: it has not reloaded');
     op.stop('A');
     op.site.onEvent = () => Object.assign(host.store!, { version: NEW });
-    await op.deploy('', 3, 'node-1: it runs Helios 0.13.0');
-    await op.deploy('--dry-run', 0, OUTAGE, 'node-1: would restart (Helios 0.12.0)');
+    await op.deploy('', 3, 'node-1: it runs Helios 0.14.0');
+    await op.deploy('--dry-run', 0, OUTAGE, 'node-1: would restart (Helios 0.13.0)');
     host.catchUpMs = Infinity;
     op.site.heartbeats.clear();
     await op.deploy('mail-1', 3, 'the store has no heartbeat of the node ID mail-1');
@@ -215,14 +215,14 @@ export function testUpgrades(): void {
     const op = await Operator.deployed(THREE);
     op.version = NEW;
     op.editForRestart('fails to start');
-    await op.deploy('', 4, 'backing up to /srv/backups/before-0.13.0');
+    await op.deploy('', 4, 'backing up to /srv/backups/before-0.14.0');
     expect(op.host('B').store!.version).toBe(OLD);
     op.editForRestart();
     op.set('tcp_keepalive', '5');
-    await op.deploy('', 0, 'with --rollback to return to 0.12.0');
+    await op.deploy('', 0, 'with --rollback to return to 0.13.0');
     op.site.hosts.delete('b.invalid');
-    await op.deploy('', 0, 'node-2: copying Helios 0.12.0 for a rollback', 'a copy of cluster');
-    expect([levelOf(op), releasesOf(op).length]).toEqual([11, 2]);
+    await op.deploy('', 0, 'node-2: copying Helios 0.13.0 for a rollback', 'a copy of cluster');
+    expect([levelOf(op), releasesOf(op).length]).toEqual([12, 2]);
     await op.deploy(
       '--rollback',
       0,
@@ -231,13 +231,13 @@ export function testUpgrades(): void {
       'To stay on',
     );
     await op.deploy('', 0);
-    op.set('max_feature_level', '11');
+    op.set('max_feature_level', '12');
     await op.deploy('--finalize', 1, 'sets max_feature_level');
     op.set('max_feature_level', '');
     op.version = OLD;
     await op.deploy('--finalize --keep-release', 0, 'The upgrade is final.');
-    expect([levelOf(op), releasesOf(op)]).toEqual([12, ['0.13.0-model']]);
-    await op.deploy('', 1, 'whose data 0.12.0 may not open');
+    expect([levelOf(op), releasesOf(op)]).toEqual([13, ['0.14.0-model']]);
+    await op.deploy('', 1, 'whose data 0.13.0 may not open');
   });
 
   it('goes back only while the feature level allows it', async () => {
@@ -245,23 +245,23 @@ export function testUpgrades(): void {
     const cluster = op.site.clusterOf(op.host('A').store!)!;
     op.version = NEW;
     await op.deploy('node-2 node-3', 0);
-    await op.deploy('--keep-release', 1, 'the hosts run 0.12.0-model and 0.13.0-model');
+    await op.deploy('--keep-release', 1, 'the hosts run 0.13.0-model and 0.14.0-model');
     op.version = OLD;
     op.stop('C');
-    await op.deploy('--dry-run', 0, 'node-3: would start (Helios 0.12.0)', 'lose the quorum');
+    await op.deploy('--dry-run', 0, 'node-3: would start (Helios 0.13.0)', 'lose the quorum');
     op.version = NEW;
     await op.deploy('', 0);
+    cluster.level = 13;
+    await op.deploy('--rollback', 1, 'its feature level has risen to 13');
     cluster.level = 12;
-    await op.deploy('--rollback', 1, 'its feature level has risen to 12');
-    cluster.level = 11;
     cluster.members.set('outsider', 'replica');
-    await op.deploy('--finalize', 3, 'its feature level is 11, not 12');
+    await op.deploy('--finalize', 3, 'its feature level is 12, not 13');
   });
 
   it('keeps the new program of a failed node if the feature level may have risen', async () => {
     const op = await Operator.deployed(SINGLE);
     const { files } = op.host('A');
-    files.copy('/opt/helios/releases/0.12.0-model', '/usr/npm');
+    files.copy('/opt/helios/releases/0.13.0-model', '/usr/npm');
     files.find('/usr/local/sbin/helios-atlasd', false)!.link = '/usr/npm/bin/helios-atlasd';
     op.version = NEW;
     op.editForRestart('refuses clients');
@@ -270,11 +270,11 @@ export function testUpgrades(): void {
 
   it('can be undone within one feature level, where it holds nothing back', async () => {
     const op = await Operator.create(SINGLE);
-    op.version = '0.13.0';
+    op.version = '0.14.0';
     await op.deploy('', 0);
-    op.version = '0.13.1';
-    await op.deploy('', 0, OUTAGE, 'before-0.13.1');
+    op.version = '0.14.1';
+    await op.deploy('', 0, OUTAGE, 'before-0.14.1');
     expect(op.host('A').files.text(CONFIG)).not.toContain('max_feature_level');
-    await op.deploy('--rollback', 0, OUTAGE, 'verified Helios 0.13.0');
+    await op.deploy('--rollback', 0, OUTAGE, 'verified Helios 0.14.0');
   });
 }

@@ -2,7 +2,6 @@
 
 import { expect, it } from 'vitest';
 import { returnPathOf } from '../../../../src/mail/address/return-path.js';
-import { newerValues } from '../../../../src/mail/settings/newer-values.js';
 import { mailConfigOf } from '../../../harness/settings.js';
 
 const returnDomains = ['.any.example.net', 'bounces.example.org', 'bounces.example.com'];
@@ -19,8 +18,7 @@ it.each([
   expect(returnPathOf({ returnDomains, returnPathLogins }, { user, sender, protocol })).toBe(path);
 });
 
-it('needs a return domain that has a name, and nodes that know the setting', () => {
+it('needs a return domain that has a name', () => {
   const yaml = 'bounces: { return_domains: [.example.org], return_path_logins: ["*"] }';
   expect(() => mailConfigOf(yaml)).toThrow('a return path needs a domain');
-  expect(newerValues({ 'bounces.return_path_logins': '*' }, true)).toHaveLength(1);
 });

@@ -58,9 +58,9 @@ it('exempts mynetworks from the default that a list keeps, also in shared settin
   }
 });
 
-it('gives a list the digest that it has on a node of 0.12.0, which drops the default', () => {
+it('gives a list another digest if it turns the connection limit off', () => {
   const digestOf = (rows: string) => commonSettingDigests(mailConfigOf(`limits: [${rows}]`)).limits;
-  expect(digestOf(OPEN)).toBe(digestOf(`${OPEN}, { name: ip, max: unlimited }`));
+  expect(digestOf(OPEN)).not.toBe(digestOf(`${OPEN}, { name: ip, max: unlimited }`));
 });
 
 it('applies the same rule to flags and environment variables', () => {

@@ -2,7 +2,6 @@
 
 import { rmSync, writeFileSync } from 'node:fs';
 import { afterAll, expect, it } from 'vitest';
-import { FEATURE_LEVEL } from '../../../../src/store/commands/spec.js';
 import { loadConfig } from '../../../../src/store/settings/load.js';
 import { reloadConfig } from '../../../../src/store/settings/reload.js';
 import { temporaryDirectory } from '../../../harness/temporary-directory.js';
@@ -25,7 +24,7 @@ it.each([
   const command = loadConfig({ argv: [`-config=${writePeers('b:127.0.0.1:7001')}`], env: {} });
   if (command.do !== 'run') throw new Error('expected a configuration');
   writePeers(others);
-  const context = { members, level: FEATURE_LEVEL, isRevoked: () => false };
+  const context = { members, isRevoked: () => false };
   const { kept } = reloadConfig(command.config, context);
   expect(kept.map(({ setting }) => setting)).toEqual(needsRestart);
 });

@@ -3,7 +3,6 @@
 import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { beforeEach, describe, expect, it } from 'vitest';
-import { USER_CHANGES_LEVEL } from '../../../../../src/base/feature-levels.js';
 import { silentLogger } from '../../../../../src/observe/logger.js';
 import { type Disk, systemDisk } from '../../../../../src/platform/files/disk.js';
 import type { Users } from '../../../../../src/store/machine/acl/users.js';
@@ -54,7 +53,6 @@ describe('beside many users', () => {
     const { server } = makeServer();
     path = join(directory, 'users');
     users = server.group.machine.users;
-    users.level = USER_CHANGES_LEVEL;
     for (let n = 0; n < COUNT; n++) users.set(`user-${n}`, ['on', `~${n}:*`], 1);
     rewrites = 0;
     const disk: Disk = {
@@ -123,12 +121,5 @@ describe('beside many users', () => {
     rmSync(path);
     users.set('user-1', ['off'], 2);
     await saved();
-  });
-
-  it('the file keeps the single line that 0.12.0 reads while a rollback is possible', async () => {
-    users.level = USER_CHANGES_LEVEL - 1;
-    users.set('user-1', ['off'], 2);
-    await saved();
-    expect(readFileSync(path, 'latin1')).not.toContain('\n');
   });
 });

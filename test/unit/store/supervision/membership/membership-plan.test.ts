@@ -16,6 +16,8 @@ import {
   planChange,
 } from '../../../../../src/store/supervision/membership/membership-plan.js';
 
+const NEXT_LEVEL = FLOOR_LEVEL + 1;
+
 const rosterMember = (id: string, uuid = `${id}-1`, promote = true): RosterMember => {
   return { id, uuid, key: `${id}-key`, address: `${id}:1`, promote };
 };
@@ -64,11 +66,11 @@ describe('the first roster', () => {
 });
 
 it('a new cluster has the feature level that the members which form it offer', () => {
-  const a = { seen: seenMember('a', 'a-1', { level: 12 }) };
+  const a = { seen: seenMember('a', 'a-1', { level: NEXT_LEVEL }) };
   const levelWith = (seen: SeenMember | null): number =>
     firstRoster(membershipOf(['a', 'b'], []), factsFor({ a, b: { seen } }), 'C').level;
-  expect(levelWith(seenMember('b', 'b-1', { level: 12 }))).toBe(12);
-  expect(levelWith(null)).toBe(12);
+  expect(levelWith(seenMember('b', 'b-1', { level: NEXT_LEVEL }))).toBe(NEXT_LEVEL);
+  expect(levelWith(null)).toBe(NEXT_LEVEL);
   expect(levelWith(seenMember('b', 'b-1', { level: 7 }))).toBe(FLOOR_LEVEL);
 });
 
@@ -165,18 +167,21 @@ describe('a leader', () => {
     const atLevel = (level: number, more = {}) => ({
       seen: seenMember('b', 'b-1', { level, ...more }),
     });
-    const facts = { a: { seen: seenMember('a', 'a-1', { level: 13 }) }, b: atLevel(12) };
+    const facts = {
+      a: { seen: seenMember('a', 'a-1', { level: NEXT_LEVEL + 1 }) },
+      b: atLevel(NEXT_LEVEL),
+    };
     const of = membership('a', 'b', [rosterMember('a'), rosterMember('b', 'b-1', false)]);
-    expect(plan(of, facts)).toMatchObject({ voters: ['a'], roster: { level: 12 } });
-    expect(plan(of, { ...facts, b: atLevel(11) })).toBeNull();
+    expect(plan(of, facts)).toMatchObject({ voters: ['a'], roster: { level: NEXT_LEVEL } });
+    expect(plan(of, { ...facts, b: atLevel(FLOOR_LEVEL) })).toBeNull();
     expect(plan(of, { ...facts, b: { seen: null } })).toBeNull();
-    expect(plan(of, { ...facts, b: atLevel(12, { uuid: 'b-2' }) })).toBeNull();
+    expect(plan(of, { ...facts, b: atLevel(NEXT_LEVEL, { uuid: 'b-2' }) })).toBeNull();
   });
 
   it('raises the feature level without a member that has never connected', () => {
     const of = membership('ab', '', [rosterMember('a'), rosterMember('b', '')]);
-    const a = { seen: seenMember('a', 'a-1', { level: 12 }) };
-    expect(plan(of, { a, b: { seen: null, fitness: DOWN } })?.roster.level).toBe(12);
+    const a = { seen: seenMember('a', 'a-1', { level: NEXT_LEVEL }) };
+    expect(plan(of, { a, b: { seen: null, fitness: DOWN } })?.roster.level).toBe(NEXT_LEVEL);
   });
 
   it('raises older data to the floor first, without waiting for absent members', () => {

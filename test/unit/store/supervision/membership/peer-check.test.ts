@@ -63,17 +63,21 @@ describe('the feature level of a peer', () => {
     peerCheckFor(membershipOf(['a', 'b', 'c'], [], { ...ROSTER, level }), 'C');
 
   it('must be at least the floor, even if the data is older', () => {
-    expect(atLevel(10).checkHello(hello('b', 'b-1', { level: 10 }))?.reason).toContain(
-      'stop all members',
-    );
-    expect(atLevel(11).checkHello(hello('b', 'b-1', { level: 10 }))?.reason).toContain('upgrade b');
-    expect(atLevel(10).checkHello(hello('b', 'b-1', { level: 11, maxLevel: '10' }))).toBeNull();
+    const below = FLOOR_LEVEL - 1;
+    const outdated = hello('b', 'b-1', { level: below });
+    expect(atLevel(below).checkHello(outdated)?.reason).toContain('stop all members');
+    expect(atLevel(FLOOR_LEVEL).checkHello(outdated)?.reason).toContain('upgrade b');
+    const capped = hello('b', 'b-1', { level: FLOOR_LEVEL, maxLevel: String(below) });
+    expect(atLevel(below).checkHello(capped)).toBeNull();
   });
 
   it('must be that of the cluster if the peer is new', () => {
     const late = hello('c', 'c-1', { standing: 'new', clusterId: '', trusted: true });
-    expect(atLevel(12).checkHello(late)).toMatchObject({ code: '', cause: 'version' });
-    expect(atLevel(11).checkHello(late)).toMatchObject({ code: 'again', cause: 'identity' });
+    expect(atLevel(FLOOR_LEVEL + 1).checkHello(late)).toMatchObject({ code: '', cause: 'version' });
+    expect(atLevel(FLOOR_LEVEL).checkHello(late)).toMatchObject({
+      code: 'again',
+      cause: 'identity',
+    });
   });
 });
 
