@@ -269,9 +269,9 @@ export const READ_CLAIM_LEVEL = 12;
 
 // Level 13: version 0.14.0.
 
-// Level 13: version 0.14.0.
-
 /** In a full store, a script may move an element only from a list under a rule `queue`. */
 export const DECLARED_MOVES_LEVEL = 13;
 /** The name of a rate limiter's key no longer exempts a script from suspension. */
 export const DECLARED_LIMITS_LEVEL = 13;
+/** A script or transaction that tries to write a key of a running import is undone. */
+export const ATOMIC_IMPORT_REFUSAL_LEVEL = 13;

@@ -8,6 +8,9 @@ import { ErrorReply } from '../resp/reply.js';
  */
 export class StopReply extends ErrorReply {}
 
+/** Refuses a write to imported data. A script or transaction that gets one is rolled back. */
+export class ImportingReply extends ErrorReply {}
+
 export const WRONG_TYPE = new ErrorReply(
   'WRONGTYPE Operation against a key holding the wrong kind of value',
 );
@@ -34,10 +37,10 @@ export const DATABASE_OUT_OF_RANGE = new ErrorReply('ERR DB index is out of rang
 export const NOT_FROM_SCRIPTS = new ErrorReply('ERR This Redis command is not allowed from script');
 export const SAME_OBJECT = new ErrorReply('ERR source and destination objects are the same');
 
-export const IMPORT_IN_PROGRESS = new ErrorReply(
+export const IMPORT_IN_PROGRESS = new ImportingReply(
   'READONLY this database takes over the data of another server: see helios-cli import',
 );
-export const KEY_IS_IMPORTED = new ErrorReply(
+export const KEY_IS_IMPORTED = new ImportingReply(
   'READONLY keys with this prefix are being imported from another server: see helios-cli import',
 );
 export const OUT_OF_MEMORY = new StopReply(

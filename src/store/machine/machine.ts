@@ -5,6 +5,7 @@
 import { assert } from '../../base/assert.js';
 import { OperationalError } from '../../base/errors.js';
 import {
+  ATOMIC_IMPORT_REFUSAL_LEVEL,
   BASE_LEVEL,
   BOUNDED_STATE_LEVEL,
   CHECKED_IMPORT_LEVEL,
@@ -28,7 +29,13 @@ import {
 import type { LogRecord, MemoryLimits, OriginRun } from '../base/log-entry.js';
 import { type TermHistory, withTerm } from '../base/term-history.js';
 import { arityMatches, type Catalogue } from '../commands/catalogue.js';
-import { execAbort, OUT_OF_MEMORY, StopReply, wrongArity } from '../commands/errors.js';
+import {
+  execAbort,
+  ImportingReply,
+  OUT_OF_MEMORY,
+  StopReply,
+  wrongArity,
+} from '../commands/errors.js';
 import { EVICT, evict } from '../commands/eviction.js';
 import { needsMemory } from '../commands/full-store.js';
 import { importRefusal } from '../commands/import.js';
@@ -655,7 +662,7 @@ export class Machine {
     const replies: Reply[] = [];
     const reader = this.#reader;
     this.#atomicWrites.replies = replies;
-    let stop: StopReply | null = null;
+    let stop: ErrorReply | null = null;
     for (let args = reader.nextInTransaction(); args !== null; args = reader.nextInTransaction()) {
       if (stop !== null) continue;
       if (isSelect(args)) {
@@ -663,12 +670,17 @@ export class Machine {
         continue;
       }
       const reply = this.#applyCommand(args, true);
-      if (reply instanceof StopReply && this.#atomicWrites.isEnabled) stop = reply;
+      if (reply instanceof ErrorReply && this.#abortsTransaction(reply)) stop = reply;
       else replies.push(this.#holdReply(reply));
     }
     this.#atomicWrites.replies = null;
     return stop === null ? replies : execAbort(stop);
   };
+
+  #abortsTransaction(error: ErrorReply): boolean {
+    if (error instanceof ImportingReply) return this.level >= ATOMIC_IMPORT_REFUSAL_LEVEL;
+    return error instanceof StopReply && this.#atomicWrites.isEnabled;
+  }
 
   #skipTransaction(): void {
     while (this.#reader.nextInTransaction() !== null);

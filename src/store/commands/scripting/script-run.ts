@@ -5,6 +5,7 @@
 import { assert } from '../../../base/assert.js';
 import {
   ACL_LOOKUP_LEVEL,
+  ATOMIC_IMPORT_REFUSAL_LEVEL,
   ATOMIC_SCRIPTS_LEVEL,
   FULL_STORE_LEVEL,
   KEYED_SUSPENSION_LEVEL,
@@ -16,7 +17,7 @@ import type { LuaEngine, RunHandlers, StopReason } from '../../lua/lua-engine.js
 import { type LuaVm, OutOfFuel, OutOfMemory } from '../../lua/lua-vm.js';
 import { ErrorReply, type Reply } from '../../resp/reply.js';
 import { arityMatches, type Catalogue } from '../catalogue.js';
-import { cText, NOT_FROM_SCRIPTS, OUT_OF_MEMORY, StopReply } from '../errors.js';
+import { cText, ImportingReply, NOT_FROM_SCRIPTS, OUT_OF_MEMORY, StopReply } from '../errors.js';
 import { isBookkeeping, needsMemory } from '../full-store.js';
 import { denialInScript, noPermissionInScript } from '../permissions.js';
 import type { Command, CommandContext, DeniedCall } from '../spec.js';
@@ -113,6 +114,8 @@ export class ScriptRun implements ScriptCalls {
   #hasWritten = false;
   /** Whether one of the script's commands was refused for its memory. */
   #wasRefused = false;
+  /** The refusal that the script has met in an import, even if it has caught the error. */
+  #importRefusal: ImportingReply | null = null;
 
   constructor(commands: Catalogue, execute: Execute, limits: ScriptLimits) {
     this.#commands = commands;
@@ -214,6 +217,7 @@ export class ScriptRun implements ScriptCalls {
     this.#longRunningFuelThreshold = budget.full - LONG_SCRIPT_MS * WORK_PER_MS;
     this.#hasWritten = false;
     this.#wasRefused = false;
+    this.#importRefusal = null;
     memory.allowFor(keys);
     memory.allowFor(args);
     engine.copyBytesMax = memory.scriptCopyBytesMax;
@@ -235,6 +239,9 @@ export class ScriptRun implements ScriptCalls {
     context.inScript = true;
     try {
       const result = start(fuel, this.#handlers);
+      if (this.#importRefusal !== null && context.level >= ATOMIC_IMPORT_REFUSAL_LEVEL) {
+        return new StopReply((this.#importRefusal as ImportingReply).text);
+      }
       const hasGrown = this.#mayNotGrow && context.keyspace.bytes > bytesBefore;
       if (hasGrown && context.level >= FULL_STORE_LEVEL) return OUT_OF_MEMORY;
       if (!(result instanceof ErrorReply && context.keyspace.savepoint.isOpen)) return result;
@@ -315,6 +322,7 @@ export class ScriptRun implements ScriptCalls {
     const before = work.units;
     const reply = this.#execute(command, context, args);
     if (reply instanceof StopReply) this.#wasRefused = true;
+    else if (reply instanceof ImportingReply) this.#importRefusal = reply;
     if (optimistic === null) this.onReply(command, reply, args, context.db.index);
     else optimistic.noteReply(command, reply);
     const vm = this.#vm!;

@@ -2,7 +2,10 @@
 
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
-import { PARTIAL_IMPORT_LEVEL } from '../../../../src/base/feature-levels.js';
+import {
+  ATOMIC_IMPORT_REFUSAL_LEVEL,
+  PARTIAL_IMPORT_LEVEL,
+} from '../../../../src/base/feature-levels.js';
 import { ErrorReply, OK, type Reply } from '../../../../src/store/resp/reply.js';
 import { LoneMachine } from '../../../harness/lone-machine.js';
 import { temporaryDirectory } from '../../../harness/temporary-directory.js';
@@ -109,4 +112,45 @@ it('reserves no other database for a whole one', () => {
   expect(target.run(`${APPLY} 2 1 FLUSHDB 2 2 INCR n`)).toBe(OK);
   expect(target.run('IMPORT CANCEL')).toBe(OK);
   expect([target.keys(2), target.keys(3)]).toEqual([[], ['a']]);
+});
+
+const SCRIPT_START = "redis.call('SET', 'page', 1)";
+const MIXED_WRITES: Readonly<Record<string, (target: Target) => Reply>> = {
+  transaction: (target) =>
+    target.transaction([
+      ['SET', 'page', '1'],
+      ['RPUSH', 'jobs:1', 'x'],
+    ]),
+  'transaction with FLUSHDB': (target) => target.transaction([['SET', 'page', '1'], ['FLUSHDB']]),
+  'transaction with a script': (target) =>
+    target.transaction([
+      ['SET', 'page', '1'],
+      ['EVAL', "redis.call('INCR', 'jobs:n')", '0'],
+    ]),
+  script: (target) => target.write('EVAL', `${SCRIPT_START} redis.call('INCR', 'jobs:n')`, '0'),
+  'script that catches the error': (target) =>
+    target.write('EVAL', `${SCRIPT_START} redis.pcall('INCR', 'jobs:n') return 1`, '0'),
+};
+
+it.each(Object.entries(MIXED_WRITES))('undoes a %s that writes into the part', (name, write) => {
+  const released = new Target(PART);
+  const target = new Target(PART);
+  target.raise(ATOMIC_IMPORT_REFUSAL_LEVEL);
+  write(released);
+  expect(released.keys()).toEqual(['page']);
+  const { text } = write(target) as ErrorReply;
+  expect(text).toMatch(name.startsWith('script') ? /^READONLY/ : /^EXECABORT.*READONLY/);
+  expect(target.keys()).toEqual([]);
+});
+
+it('runs scripts and transactions that only read the part', () => {
+  const target = new Target(PART, `${APPLY} 0 3 SET jobs:n 7`);
+  target.raise(ATOMIC_IMPORT_REFUSAL_LEVEL);
+  MIXED_WRITES.script!(target);
+  const copy = ['EVAL', "return redis.call('SET', 'page', redis.call('GET', 'jobs:n'))", '0'];
+  expect(target.transaction([copy, ['GET', 'jobs:n'], ['INCR', 'page']])).toMatchObject([
+    OK,
+    '7',
+    8,
+  ]);
 });

@@ -206,6 +206,8 @@ function refusalOf(session: Session, entry: CommandEntry | null): ErrorReply | n
   if (entry.level > machine.level) return group.refusal() ?? levelTooLow(entry, machine.level);
   if (quarantine !== null && entry.usesData) return quarantine;
   if (entries.outOfMemory && deniedWithoutMemory(session, entry)) return OUT_OF_MEMORY;
+  const imported = machine.imports.status === null ? null : refusalForImport(session, entry);
+  if (imported !== null) return imported;
   const noSpace = refusalForDiskSpace(group, session.db, session.multi.transaction, entry, request);
   if (noSpace !== null) return noSpace;
   if (!entry.whileSubscribed && session.replyMode.protocol === 2 && session.subscribed) {
@@ -224,6 +226,15 @@ function denialOf(session: Session, { row }: CommandEntry): ErrorReply | null {
   const context = session.multi.transaction === null ? 'toplevel' : 'multi';
   recordDenial(server, session, permissions, row, args, denial, context);
   return noPermission(permissions, row, denial);
+}
+
+/** Refuses a write that would be queued or wait. `apply` decides on the others, and on EXEC. */
+function refusalForImport(session: Session, entry: CommandEntry): ErrorReply | null {
+  const { transaction } = session.multi;
+  if (transaction === null && entry.waits === null) return null;
+  const { imports, keyspace } = session.server.group.machine;
+  const db = keyspace.database(transaction?.db ?? session.db);
+  return imports.refusalOf(entry.row, session.decoder.arguments(), db);
 }
 
 function levelTooLow({ name, level }: CommandEntry, present: number): ErrorReply {

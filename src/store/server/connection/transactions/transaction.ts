@@ -77,6 +77,11 @@ export class Transaction {
     return this.#heldBytes;
   }
 
+  /** The database of the next queued command. */
+  get db(): number {
+    return this.#db;
+  }
+
   get selects(): boolean {
     return this.#hasSelect;
   }
