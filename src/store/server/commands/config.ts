@@ -11,6 +11,7 @@ import { isClusterSetting } from '../../settings/cluster-settings.js';
 import { passwordRules, setUserCommand } from '../acl/user-writes.js';
 import type { Client } from '../client.js';
 import { DEFERRED, type ServerCommand, type ServerResult } from '../command.js';
+import { clientMemoryLimit, effectiveClientMemoryLimit } from '../info/memory-limit.js';
 import { internalTransaction } from '../internal-write.js';
 import type { Server } from '../server.js';
 import { hashOf, operatorRefusal } from '../settings/access.js';
@@ -28,6 +29,10 @@ function configGet(_client: Client, args: readonly string[], server: Server): Re
   // Report the cluster's password, which may differ from the local setting.
   if (found.has('requirepass')) {
     found.set('requirepass', server.access.hasPassword ? REDACTED : '');
+  }
+  const clientLimit = effectiveClientMemoryLimit(server);
+  if (found.has('maxmemory-clients') && clientLimit < clientMemoryLimit(server.settings.values)) {
+    found.set('maxmemory-clients', String(clientLimit));
   }
   return new MapReply([...found].flat());
 }

@@ -6,7 +6,11 @@
 // (pipeline-priority.ts). A pipeline that can finish alone can therefore finish beside others.
 
 import { replyBytesMax } from '../../../commands/memory-budget.js';
-import type { AtlasValues } from '../../../settings/atlas-settings.js';
+import {
+  clientBudgetBytes,
+  clientMemoryLimit,
+  effectiveClientMemoryLimit,
+} from '../../info/memory-limit.js';
 import type { Session, SessionServer } from '../session.js';
 import { HOLD } from './backpressure.js';
 import { PipelinePriority, SMALL_INPUT_BYTES } from './pipeline-priority.js';
@@ -47,15 +51,8 @@ export class ClientMemory {
     this.check();
   }
 
-  /** The memory that this node can spare for client buffers; always enough for one command. */
-  get #budgetBytes(): number {
-    const { group, settings } = this.#server;
-    return Math.max(group.capacities.own, 2 * settings.values.clientQueryBufferLimit);
-  }
-
   get #limitBytes(): number {
-    const configured = clientMemoryLimit(this.#server.settings.values);
-    return Number.isFinite(configured) ? Math.min(configured, this.#budgetBytes) : configured;
+    return effectiveClientMemoryLimit(this.#server);
   }
 
   get #largestReplyBytes(): number {
@@ -75,7 +72,7 @@ export class ClientMemory {
 
   /** The limit from which the limits on queued input are derived. */
   get #queueLimitBytes(): number {
-    return Math.min(this.#limitBytes, QUEUED_BYTES_MAX, this.#budgetBytes / 2);
+    return Math.min(this.#limitBytes, QUEUED_BYTES_MAX, clientBudgetBytes(this.#server));
   }
 
   /** The most input that one connection may buffer. */
@@ -100,14 +97,16 @@ export class ClientMemory {
     const usedMax = this.#usedBytesMax;
     const tolerance = this.#queueLimitBytes / 32;
     // The node reads a little input, and that of a handover, to see whether the client has left.
-    if (inputBytes >= SMALL_INPUT_BYTES && !backpressure.isHeld(HOLD.GATE)) {
+    const isPaused = backpressure.gate === 'pause';
+    if (inputBytes >= SMALL_INPUT_BYTES && (isPaused || !backpressure.isHeld(HOLD.GATE))) {
       const { holder } = this.#priority;
       const setAside = Math.max(0, this.#pipelineBytesMax - (holder?.inputBytes ?? 0)) + tolerance;
       // A buffer may grow only to the size of what is unused, which leaves room for later clients.
       const sharedMax = usedMax - setAside - inputBytes;
       if (session !== holder && this.#isUsageBelow(sharedMax, tolerance)) return true;
       // Input behind a blocking command may wait forever, so it gets no priority.
-      const mayHavePriority = auth.isAuthenticated && backpressure.isHeld(HOLD.OUTPUT);
+      const mayHavePriority =
+        auth.isAuthenticated && (isPaused || backpressure.isHeld(HOLD.OUTPUT));
       if (!mayHavePriority || !this.#priority.request(session)) return false;
     }
     return this.#isUsageBelow(usedMax, tolerance);
@@ -180,10 +179,4 @@ export class ClientMemory {
     const count = stats.clientsEvicted - evicted;
     warn(`maxmemory-clients is exceeded: closed ${count} clients with the largest buffers`);
   }
-}
-
-/** In bytes; Infinity for no limit. */
-export function clientMemoryLimit({ maxmemoryClients: limit, maxmemory }: AtlasValues): number {
-  const bytes = limit >= 0 ? limit : Math.floor((maxmemory * -limit) / 100);
-  return bytes === 0 ? Number.POSITIVE_INFINITY : bytes;
 }

@@ -77,6 +77,21 @@ test('a command held by CLIENT PAUSE counts toward maxmemory-clients', async () 
   expect(node.server.clients.size).toBe(2);
 });
 
+test('a small node shows its own limit, and lets a pipeline use half of it', async () => {
+  const limit = (): Promise<string> => ask(node.port, 'CONFIG GET maxmemory-clients');
+  expect(await limit()).toBe(`maxmemory-clients,${512 * MIB}`);
+  node.group.capacities.own = 128 * MIB;
+  expect(await limit()).toBe(`maxmemory-clients,${128 * MIB}`);
+  const client = new RawClient(node.port);
+  open.push(client);
+  client.socket.pause();
+  const echo = Buffer.from(resp('ECHO', 'x'.repeat(MIB / 16)));
+  for (let count = 0; count < 60 * 16; count++) client.send(echo);
+  await until(() => client.socket.writableLength === 0);
+  client.lines('QUIT').socket.resume();
+  expect((await client.closed()).slice(-5)).toBe('+OK\r\n');
+});
+
 test('a transaction that has grown too large holds no memory', async () => {
   setConfig(node.settings, ['client-query-buffer-limit', '1mb']);
   const client = new RawClient(node.port);
