@@ -20,6 +20,8 @@ export type GateName =
   | 'drain'
   /** CLIENT PAUSE (commands/pause.ts). */
   | 'pause'
+  /** The client has left during a pause. This gate never opens (connection/session.ts). */
+  | 'abandoned'
   /** Writes outrun eviction or a snapshot (eviction/write-backpressure.ts). */
   | 'memory';
 

@@ -135,6 +135,7 @@ export class Session implements Client, OutputOwner, QueueOwner, IntakeOwner, Ba
   #pipelineStart = 0;
   /** If true, the client's last write to the socket probably continues in the next read. */
   #wasLastReadFull = false;
+  #hasLeftInPause = false;
   #lingerTimer: Timer | null = null;
 
   constructor(server: SessionServer, connection: Connection, id: number, now: number) {
@@ -364,15 +365,27 @@ export class Session implements Client, OutputOwner, QueueOwner, IntakeOwner, Ba
   }
 
   /**
-   * Handles a half-close. Commands already received are still answered, but a client in a blocking
-   * command is treated as disconnected.
+   * Handles a half-close. Commands already received are still answered, but a client that waits in
+   * a blocking command or for the end of a pause is treated as disconnected.
    */
   #onHalfClose(): void {
     this.lifecycle.noteEnd();
     this.server.arrivals.run();
     this.lifecycle.halfClose();
+    this.#hasLeftInPause = this.server.gates.find('pause') !== undefined;
+    this.dropAbandonedInput();
     if (this.#deferred === null) this.wake();
     else this.close('now');
+  }
+
+  /**
+   * Drops a paused command and all later ones if their client has left, because it has probably
+   * timed out and will resend them. The connection closes after the earlier replies.
+   */
+  dropAbandonedInput(): void {
+    if (!this.#hasLeftInPause || this.backpressure.gate !== 'pause') return;
+    this.backpressure.abandon();
+    this.lifecycle.leave();
   }
 
   /** Decodes and dispatches until the input is used up or a command has to wait. */
@@ -609,7 +622,8 @@ export class Session implements Client, OutputOwner, QueueOwner, IntakeOwner, Ba
   /** True if every command that this node will take from the connection has its reply. */
   get #isAnswered(): boolean {
     if (this.#outputHolds > 0) return false;
-    if (this.backpressure.gate === 'drain') return this.replies.length === 0;
+    const { gate } = this.backpressure;
+    if (gate === 'drain' || gate === 'abandoned') return this.replies.length === 0;
     // On a new connection, ioredis would continue the transaction without its WATCH.
     if (this.isWatching && !this.lifecycle.isWatchOverdue) return false;
     return !this.#hasPendingReplies && !this.hasUnfinishedInput;

@@ -98,6 +98,7 @@ export function dispatch(session: Session): void {
   if (gate !== null) {
     session.backpressure.waitAt(gate);
     if (gate === 'drain') session.lifecycle.leave();
+    else session.dropAbandonedInput();
     return;
   }
   const stale = session.readMode.isLocal ? checkStaleness(session, entry!) : null;

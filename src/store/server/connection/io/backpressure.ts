@@ -126,6 +126,12 @@ export class Backpressure implements SlicedConnection {
     this.release(HOLD.GATE);
   }
 
+  /** The command that waits at a gate will never run. */
+  abandon(): void {
+    assert(this.gate !== null, 'only a waiting command is abandoned');
+    this.gate = 'abandoned';
+  }
+
   /** Called when no reply is pending any more. */
   onSettled(): void {
     if (this.#holdBits === 0) {

@@ -3,6 +3,8 @@
 // commands wait for the client to read, or behind a blocking command, input is buffered up to the
 // connection's share of memory (client-memory.ts). A client is disconnected only if it reads
 // nothing although only its reading can end the wait for memory.
+//
+// Input is also buffered during CLIENT PAUSE, because only reading reveals that a client has left.
 
 import type { Connection } from '../../../../platform/network/net.js';
 import { type Backpressure, HOLD } from './backpressure.js';
@@ -13,7 +15,7 @@ const HANDOVER_BYTES_MAX = 4 * 2 ** 20;
 
 /** What Intake needs from its connection. */
 export interface IntakeOwner {
-  readonly backpressure: Pick<Backpressure, 'runs' | 'isHeld'>;
+  readonly backpressure: Pick<Backpressure, 'runs' | 'isHeld' | 'gate'>;
   /** True while a command's reply is deferred. */
   readonly answersLater: boolean;
   /** True while a handover drops the waiting commands if the connection ends. */
@@ -56,7 +58,8 @@ export class Intake {
     if (owner.isHeld && owner.backpressure.isHeld(HOLD.GATE)) {
       return owner.inputBytes < HANDOVER_BYTES_MAX && owner.hasRoom;
     }
-    return (owner.backpressure.isHeld(HOLD.OUTPUT) || owner.answersLater) && owner.hasRoom;
+    const waitsLong = owner.answersLater || owner.backpressure.gate === 'pause';
+    return (owner.backpressure.isHeld(HOLD.OUTPUT) || waitsLong) && owner.hasRoom;
   }
 
   /** To be called once a second. Returns whether the client is stuck. `now`: ms since 1970. */
