@@ -128,7 +128,8 @@ describe('a member that does not confirm', () => {
     expect(await ask(leader.port, `CLIENT KILL ID ${single.id}`)).toBe('1');
     expect(await reply).toBe(
       `ERR not confirmed by ${third.id} (no answer); ` +
-        'the command took effect on the other members, for 2 of their clients',
+        'the command took effect on the other members, for 2 of their clients; ' +
+        'repeat it once all members respond',
     );
     third.resume();
     await frozen!.client.closed();

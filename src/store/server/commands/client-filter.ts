@@ -34,6 +34,11 @@ function rejectUnknownLetters(text: string, known: string, name: string): void {
   if (unknown !== '') throw refusal(`Unknown ${name} found in the provided filter: ${unknown}`);
 }
 
+/** A client that has declared nothing matches no value, not even an empty one. */
+function declared(field: 'name' | 'libName' | 'libVersion'): (value: string) => ClientPredicate {
+  return (value) => (client) => value !== '' && client.metadata[field] === value;
+}
+
 /** Each function builds a predicate from its argument, or throws Valkey's error. */
 const FILTERS: Readonly<Record<string, (value: string, server: Server) => ClientPredicate>> = {
   type(value) {
@@ -63,9 +68,9 @@ const FILTERS: Readonly<Record<string, (value: string, server: Server) => Client
     rejectUnknownLetters(value, FLAG_LETTERS, 'flags');
     return (client) => [...value].every((letter) => flagsOf(client).includes(letter));
   },
-  name: (value) => (client) => client.metadata.name === value,
-  'lib-name': (value) => (client) => client.metadata.libName === value,
-  'lib-ver': (value) => (client) => client.metadata.libVersion === value,
+  name: declared('name'),
+  'lib-name': declared('libName'),
+  'lib-ver': declared('libVersion'),
   db(value) {
     const db = databaseIndex(value);
     if (db instanceof ErrorReply) throw refusal('DB number should be between 0 and 15');

@@ -99,7 +99,8 @@ function reasonFor(answer: string | null): string {
 function errorFor({ count, missing }: OrderOutcome): Reply {
   const affected = count === 0 ? '' : `, for ${count} of their clients`;
   return refusal(
-    `not confirmed by ${missing.join(', ')}; the command took effect on the other members${affected}`,
+    `not confirmed by ${missing.join(', ')}; the command took effect on the other members${affected}; ` +
+      'repeat it once all members respond',
   );
 }
 

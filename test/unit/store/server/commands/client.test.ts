@@ -86,6 +86,13 @@ describe('the filters of CLIENT LIST', () => {
       ['not-name', 'worker'],
       ['1', '3'],
     ],
+    [['name', ''], []],
+    [['lib-name', ''], []],
+    [['lib-ver', ''], []],
+    [
+      ['not-name', ''],
+      ['1', '2', '3'],
+    ],
     [['db', '3'], ['3']],
     [
       ['flags', 'N'],
