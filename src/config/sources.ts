@@ -34,6 +34,8 @@ export interface SettingSource {
   readonly text: string;
   /** The file that a secret was read from. */
   readonly file?: string;
+  /** The text in the configuration file, if a flag or variable takes precedence over it. */
+  readonly shadowed?: string | undefined;
   /** True for a directive that was written for Redis, and applies only to what Redis has. */
   readonly isCopied?: boolean;
   /** True if the YAML file used the setting's RivetQ name. */
@@ -207,7 +209,9 @@ export class Sources<R extends Rows> {
     const value = this.#parseOrReport(row, text, given.label);
     if (value === undefined) this.#invalidSettings.add(row);
     else this.#reportIfUnsupported(row, value, given.label);
-    this.#explicitSources.set(row, { ...given, text });
+    const inFile = before?.source === 'file' ? before.text : before?.shadowed;
+    const shadowed = given.source === 'file' ? undefined : inFile;
+    this.#explicitSources.set(row, { ...given, text, shadowed });
   }
 
   #clampToMaximum({ kind, cap }: Setting, { label, text }: SettingSource): string {

@@ -61,16 +61,17 @@ export function configStatusFindings(status: ConfigStatus): Omit<Finding, 'membe
   );
   warn(
     status.needsReload,
-    'changed secret files are not loaded',
+    'changes of its files are not loaded',
     'Send SIGHUP, or restart it.',
     DEPLOY_AGAIN,
   );
   warn(
     status.overridden,
-    'the cluster overrides its configuration',
-    "These values are replicated. Change them with CONFIG SET or ACL SETUSER, or correct this node's files.",
-    'These values are replicated. Change them with CONFIG SET or ACL SETUSER, or correct the files ' +
-      `in the deployment directory and run ${DEPLOY}.`,
+    'the values in effect differ from its configuration',
+    'A command, another member, a flag or a variable has set them. Change them with CONFIG SET or ' +
+      "ACL SETUSER, or correct this node's files and send SIGHUP.",
+    'A command or another member has set them. Change them with CONFIG SET or ACL SETUSER, or ' +
+      `correct the files in the deployment directory and run ${DEPLOY}.`,
   );
   return findings;
 }

@@ -13,6 +13,7 @@ import {
   fileDigest,
   fileStamp,
   pathsOf,
+  UNREADABLE,
 } from '../platform/network/credential-files.js';
 import type { Clock, Timer } from '../platform/time/clock.js';
 
@@ -37,6 +38,8 @@ interface ReloaderOptions<Report> {
   readonly reloadCertificates: () => void;
   /** A changed secret file causes a full reload. By default it is only reported. */
   readonly followsSecrets?: boolean;
+  /** If set, the status lists the settings that were edited in this file, until a reload. */
+  readonly configFile?: { readonly path: string; readonly edits: () => readonly string[] } | null;
 }
 
 type Digests = ReadonlyMap<string, string>;
@@ -58,6 +61,8 @@ export class Reloader<Report> {
   #certificateError = '';
   #needsRestart: readonly string[] = [];
   #needsReload: readonly string[] = [];
+  #unloadedEdits: readonly string[] = [];
+  #loadedConfig: Digests;
   #loadedCertificates: Digests;
   #loadedSecrets: Digests;
   /** The certificates that made the last reload fail. It is retried once they are usable. */
@@ -74,6 +79,11 @@ export class Reloader<Report> {
     this.#readAt = options.clock.now();
     this.#loadedCertificates = digestsOf(certificates.flatMap(pathsOf));
     this.#loadedSecrets = digestsOf(secrets);
+    this.#loadedConfig = digestsOf(this.#configPaths);
+  }
+
+  get #configPaths(): string[] {
+    return this.#options.configFile ? [this.#options.configFile.path] : [];
   }
 
   get status(): ConfigStatus {
@@ -81,7 +91,7 @@ export class Reloader<Report> {
       readAt: this.#readAt,
       reloadError: this.#reloadError || this.#certificateError,
       needsRestart: this.#needsRestart,
-      needsReload: this.#needsReload,
+      needsReload: [...this.#needsReload, ...this.#unloadedEdits],
       overridden: [],
     };
   }
@@ -105,6 +115,7 @@ export class Reloader<Report> {
     this.#readAt = this.#options.clock.now();
     this.#awaitedCertificates = [];
     try {
+      const config = digestsOf(this.#configPaths);
       const { files, apply } = this.#options.prepare();
       const secrets = digestsOf(files.secrets);
       this.#awaitedCertificates = files.certificates;
@@ -115,6 +126,8 @@ export class Reloader<Report> {
       this.#loadedSecrets = secrets;
       this.#needsRestart = needsRestart;
       this.#needsReload = [];
+      this.#loadedConfig = config;
+      this.#unloadedEdits = [];
       this.#reloadError = '';
       this.#certificateError = '';
       return report;
@@ -134,7 +147,7 @@ export class Reloader<Report> {
     if (this.#isPolling) return;
     this.#isPolling = true;
     const { certificates, secrets } = this.#options.files();
-    const paths = new Set([...certificates.flatMap(pathsOf), ...secrets]);
+    const paths = new Set([...certificates.flatMap(pathsOf), ...secrets, ...this.#configPaths]);
     const stamps = (await Promise.all([...paths].map(fileStamp))).join(' ');
     this.#isPolling = false;
     if (this.#timer === null) return;
@@ -154,12 +167,24 @@ export class Reloader<Report> {
     this.#needsReload = secrets.filter((path) => hasChanged(path, this.#loadedSecrets));
     if (this.#options.followsSecrets && this.#needsReload.length > 0)
       failureOf(() => this.reload());
+    this.#findEdits();
     const isRenewed = this.#renew(certificates);
     const awaited = this.#awaitedCertificates;
     const isUnblocked =
       awaited.length > 0 && certificateProblems(this.#replaced(awaited), clock.now()).length === 0;
     // The signal may have arrived between the certificate and its key.
     if (this.#reloadError !== '' && (isRenewed || isUnblocked)) failureOf(() => this.reload());
+  }
+
+  /** Lists the file itself if it is invalid, or if parsing it would consume a secret's pipe. */
+  #findEdits(): void {
+    this.#unloadedEdits = this.#configPaths.filter((path) => hasChanged(path, this.#loadedConfig));
+    const hasPipe = [...this.#loadedSecrets.values()].includes(UNREADABLE);
+    if (this.#unloadedEdits.length === 0 || hasPipe) return;
+    failureOf(() => {
+      const edits = this.#options.configFile!.edits();
+      this.#unloadedEdits = edits.filter((name) => !this.#needsRestart.includes(name));
+    });
   }
 
   /** Returns true if it has loaded new certificates. */

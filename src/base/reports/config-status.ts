@@ -12,9 +12,9 @@ export interface ConfigStatus {
   readonly reloadError: string;
   /** Changed settings that keep their old value until a restart. */
   readonly needsRestart: readonly string[];
-  /** Secret files that have changed since the daemon read them. */
+  /** Secret files and settings that were edited since the daemon read them. */
   readonly needsReload: readonly string[];
-  /** Replicated settings and users whose value in the cluster differs from this node's files. */
+  /** Settings and users whose value in effect differs from this node's files. */
   readonly overridden: readonly string[];
 }
 

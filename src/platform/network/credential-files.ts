@@ -23,13 +23,15 @@ export async function fileStamp(path: string): Promise<string> {
   return found === null ? 'missing' : [found.ino, found.size, found.ctimeMs].join();
 }
 
+export const UNREADABLE = 'unreadable';
+
 /** A hash of the contents. A pipe is not read, because that would consume it. */
 export function fileDigest(path: string): string {
   try {
-    if (!statSync(path).isFile()) return 'unreadable';
+    if (!statSync(path).isFile()) return UNREADABLE;
     return hash('sha256', readFileSync(path), 'hex');
   } catch {
-    return 'unreadable';
+    return UNREADABLE;
   }
 }
 

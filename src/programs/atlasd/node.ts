@@ -51,6 +51,7 @@ export class Node {
       onCertificateFailure: (error) => this.#reloader.noteCertificateFailure(reasonOf(error)),
     };
     this.#lifecycle = new NodeLifecycle(this.#options);
+    const path = options.config.configFile;
     this.#reloader = new Reloader({
       clock: this.#options.platform.clock,
       log: options.logger,
@@ -59,6 +60,7 @@ export class Node {
         secrets: secretFilesOf(this.#options.config.origins),
       }),
       followsSecrets: options.config.requirepassFollow,
+      configFile: path === '' ? null : { path, edits: () => this.#editedSettings() },
       prepare: () => this.#prepareReload(),
       reloadCertificates: () => this.#lifecycle.reloadCertificates(this.#options.config),
     });
@@ -89,6 +91,17 @@ export class Node {
   /** From now on, replaced certificate files are loaded without a signal. */
   watchCertificates(): void {
     this.#reloader.start();
+  }
+
+  /** The settings that a reload would change or skip. */
+  #editedSettings(): string[] {
+    const { changed, written, kept } = reloadConfig(
+      this.#options.config,
+      this.#lifecycle.reloadContext,
+    );
+    return [...changed, ...written]
+      .map(({ path }) => path)
+      .concat(kept.map((each) => each.setting));
   }
 
   #prepareReload(): PreparedReload<ReloadReport> {

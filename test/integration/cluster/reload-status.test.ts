@@ -11,7 +11,7 @@ import { endProcess } from '../../e2e/smtp/node.js';
 import { type Certificate, certificate } from '../../harness/certificates.js';
 import { startAlone } from '../../harness/daemon.js';
 import { freePort } from '../../harness/ports.js';
-import { ask } from '../../harness/resp-client.js';
+import { ask, infoAt } from '../../harness/resp-client.js';
 import { temporaryDirectory } from '../../harness/temporary-directory.js';
 import { eventually } from '../../harness/waiting.js';
 import { cli } from '../cli/run-cli.js';
@@ -115,8 +115,42 @@ describe.concurrent('the reload status', { timeout: 120_000 }, () => {
     writeFileSync(secret, 'b'.repeat(32));
     await reports(`not loaded: ${secret}`);
     await ask(daemon.port, 'CONFIG SET maxmemory 200mb');
-    await reports('overrides its configuration: maxmemory');
+    await reports('differ from its configuration: maxmemory');
     expect(await scrape(port)).toMatch(/^helios_config_unapplied_settings\S* 3/m);
+  });
+
+  it('names the settings of an edited file until it is reloaded', async (context) => {
+    const file = join(directory, 'edited.yaml');
+    writeFileSync(file, 'atlas: { maxmemory_policy: allkeys-lru, maxclients: 90 }');
+    const { daemon, reports, clears } = await startStore('edited', context, first, [
+      `-config=${file}`,
+    ]);
+    writeFileSync(file, 'atlas: { maxmemory_policy: noeviction, maxclients: 90 }');
+    await reports('not loaded: atlas.maxmemory_policy"');
+    writeFileSync(file, 'atlas: {');
+    await reports(`not loaded: ${file}`);
+    writeFileSync(file, '# A comment\natlas: { maxmemory_policy: allkeys-lru, maxclients: 90 }');
+    await clears('not loaded');
+    writeFileSync(file, 'atlas: { maxmemory_policy: noeviction, maxclients: 90 }');
+    await reports('not loaded');
+    process.kill(daemon.pid, 'SIGHUP');
+    await clears('not loaded');
+    await clears('differ from');
+  });
+
+  it('names the settings of the file that a flag or CONFIG SET overrides', async (context) => {
+    const file = join(directory, 'overridden.yaml');
+    const settings = 'maxmemory_policy: noeviction, maxmemory: 1gb, maxclients: 90, timeout: 60';
+    writeFileSync(file, `atlas: { ${settings} }`);
+    const flags = ['-maxmemory-policy=allkeys-lru', '-maxmemory=1024mb', '-timeout=70'];
+    const { daemon } = await startStore('overridden', context, first, [
+      `-config=${file}`,
+      ...flags,
+    ]);
+    const overridden = async () => (await infoAt(daemon.port)).config_overridden!.split(',').sort();
+    await expect.poll(overridden, { timeout: WAIT_MS }).toEqual(['maxmemory-policy']);
+    await ask(daemon.port, 'CONFIG SET maxclients 80');
+    expect(await overridden()).toEqual(['maxclients', 'maxmemory-policy']);
   });
 
   it('shows a mismatched key, which a store node does not load', async (context) => {

@@ -150,7 +150,7 @@ async function changePassword(site: Site, load: Load): Promise<void> {
   await slowly('doctor names the remaining steps', async () => {
     const findings = await doctor();
     assert.match(findings, /another password is still valid/);
-    assert.match(findings, /SMTP node [^"]*changed secret files are not loaded/);
+    assert.match(findings, /SMTP node [^"]*changes of its files are not loaded/);
   });
   await load.check('a changed Secret leaves the old password valid');
 

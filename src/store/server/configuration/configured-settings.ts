@@ -11,15 +11,18 @@
 
 import { nextBackoffMs } from '../../../base/async/backoff.js';
 import { FLOOR_LEVEL } from '../../../base/feature-levels.js';
+import { namesOf, type Setting } from '../../../config/setting.js';
 import type { Logger } from '../../../observe/logger.js';
 import type { Disk } from '../../../platform/files/disk.js';
 import { NODE, UNLESS_PASSWORD_KNOWN, UNLESS_PASSWORD_SET } from '../../machine/acl/users.js';
 import { ErrorReply, type Reply } from '../../resp/reply.js';
+import { atlasSettings } from '../../settings/atlas-settings.js';
 import {
   type ConfigPair,
   clusterSettings,
   editsCommand,
   givenClusterSettings,
+  isClusterSetting,
   levelOfSetting,
   type SettingEdit,
 } from '../../settings/cluster-settings.js';
@@ -88,9 +91,10 @@ export class ConfiguredSettings {
     return this.#compared !== null || !isAlone(server) || !ownsSettings(server);
   }
 
-  /** Names of the configured settings that have another value in the cluster. */
+  /** Names of the configured settings for which another value is in effect. */
   overridden(server: Server): string[] {
-    const names = differingSettings(server, this.#config).map(([name]) => name);
+    const differing = differingSettings(server, this.#config).map(([name]) => name);
+    const names = [...new Set([...differing, ...disregardedInFile(server, this.#config)])];
     const hash = configuredHash(this.#config.requirepass);
     if (hash !== '' && !hasPassword(server, hash)) return [...names, 'requirepass'];
     const { passwords } = server.group.machine.users.default.rules;
@@ -284,6 +288,21 @@ function usableSettings(config: Config, level: number): ConfigPair[] {
 function differingSettings({ group }: Server, config: Config): ConfigPair[] {
   const { level, settings } = group.machine;
   return usableSettings(config, level).filter(([name, text]) => settings.text(name) !== text);
+}
+
+/**
+ * The live settings that the file does not describe, as after CONFIG SET. Overriding the file by a
+ * flag is ordinary for a node's own settings, but counts for those of the whole cluster.
+ */
+function disregardedInFile({ settings, group }: Server, { origins }: Config): string[] {
+  return Object.entries<Setting>(atlasSettings).flatMap(([key, row]) => {
+    const { source, text, shadowed } = origins[key as keyof Config['origins']];
+    const inFile = source === 'file' ? text : isClusterSetting(row) ? shadowed : undefined;
+    if (inFile === undefined || row.set !== 'live' || row.secret === true) return [];
+    const name = namesOf(row)[0]!;
+    const isInEffect = row.kind.formatRedis(row.kind.parse(inFile)) === settings.text(name);
+    return isInEffect || levelOfSetting(name) > group.machine.level ? [] : [name];
+  });
 }
 
 function editsBetween(before: ConfiguredValues, now: ConfiguredValues): SettingEdit[] {
