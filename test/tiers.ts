@@ -61,6 +61,8 @@ const TABLE: Readonly<Record<string, readonly [Tier, ...Trait[]]>> = {
   'integration/cluster/set-peers.': ['long'],
   'integration/fuzz/impostor.': ['long'],
   'integration/gateway/': ['standard', 'in-process'],
+  'integration/gateway/leaving-clients.': ['ci', 'own-process'],
+  'integration/gateway/reply-room.': ['ci'],
   'integration/mail/': ['standard', 'in-process'],
   'integration/mail/deliver/dns/published-tls.': ['ci'],
   'integration/mail/history/history.': ['ci'],

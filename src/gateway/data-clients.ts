@@ -22,9 +22,14 @@ export class DataClients {
     found?.end();
     const created = new DataClient(this.#server, connection.remote, login);
     this.#byConnection.set(connection, created);
-    if (found === undefined)
-      connection.onClose(() => this.#byConnection.get(connection)?.disconnect());
+    if (found === undefined) connection.onClose(() => this.#forget(connection));
     return created;
+  }
+
+  /** A handler that is still running may ask for a client again, which then closes at once. */
+  #forget(connection: HttpConnection): void {
+    this.#byConnection.get(connection)?.disconnect();
+    this.#byConnection.delete(connection);
   }
 }
 

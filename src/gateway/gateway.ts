@@ -162,12 +162,14 @@ class Gateway {
     const { ignored } = given;
     // Permissions may have changed while the body was being read.
     if (caller !== null) caller = authorization.check(caller, permission);
+    const call = new Call(this.#services, request, caller, given);
     try {
-      const result = await runHandler(route, new Call(this.#services, request, caller, given));
-      const response = withResponseProof(responseOf(result), caller);
+      const response = withResponseProof(responseOf(await runHandler(route, call)), caller);
+      call.replyRoom.keepUntilSent(typeof response.body === 'string' ? response.body.length : 0);
       if (ignored === '') return response;
       return { ...response, headers: { ...response.headers, [IGNORED_HEADER]: ignored } };
     } catch (error) {
+      call.replyRoom.release();
       throw toHttpError(error);
     }
   }

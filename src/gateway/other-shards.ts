@@ -22,6 +22,7 @@ export class OtherShards {
   readonly #pipelines = new Map<string, Promise<RespPipeline>>();
   readonly #linkClosers = new Set<() => void>();
   #commandsInFlight = 0;
+  #isClosed = false;
 
   constructor(server: Server) {
     this.#server = server;
@@ -51,6 +52,7 @@ export class OtherShards {
   }
 
   close(): void {
+    this.#isClosed = true;
     for (const close of this.#linkClosers) close();
   }
 
@@ -85,6 +87,10 @@ export class OtherShards {
     const link = await shards.openLink(shard).catch((error: Error) => {
       throw new ReplyError(`CLUSTERDOWN the key's shard cannot be reached: ${error.message}`);
     });
+    if (this.#isClosed) {
+      link.close();
+      throw new ReplyError(CLOSED);
+    }
     const pipeline = new RespPipeline((bytes) => link.write(bytes));
     const close = (): void => link.close();
     link.pass((bytes) => pipeline.receive(bytes));

@@ -10,6 +10,7 @@ import type { ApiCaller } from './access/authentication.js';
 import type { DataClient } from './data-client.js';
 import { untilReadable } from './group-calls.js';
 import { LocalReads } from './local-reads.js';
+import { ReplyRoom } from './reply-room.js';
 import type { Services } from './services.js';
 
 export type Method = 'GET' | 'POST' | 'PUT' | 'DELETE';
@@ -24,6 +25,8 @@ export class Call<Input = unknown> {
   readonly caller: ApiCaller | null;
   readonly server: RespServer;
   readonly services: Services;
+  /** A handler whose reply may be large reserves room here first. */
+  readonly replyRoom: ReplyRoom;
 
   constructor(
     services: Services,
@@ -37,6 +40,7 @@ export class Call<Input = unknown> {
     this.caller = caller;
     this.server = services.server;
     this.services = services;
+    this.replyRoom = new ReplyRoom(services.replies, request, this.server.clock);
   }
 
   /** Runs commands as the caller. */
@@ -50,6 +54,13 @@ export class Call<Input = unknown> {
     const { data } = this;
     const store: JobStore = {
       clock: this.server.clock,
+      // Once the caller has left, a failed call is no outage that retries and probes could outlast.
+      lifecycle: {
+        get isClosed() {
+          return data.ended;
+        },
+        onClose: () => {},
+      },
       command: (name, ...args) => data.call(name, ...args),
       bytes: (key) => data.bytes('get', key),
       script: (script, keys, args) => evaluate(data, script, keys, args),

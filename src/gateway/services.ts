@@ -3,6 +3,7 @@
 import type { ProductChecks } from '../diagnostics/diagnose.js';
 import type { Logger } from '../observe/logger.js';
 import type { Entropy } from '../platform/crypto/entropy.js';
+import { BodyBudget } from '../platform/http/body-budget.js';
 import { Metrics } from '../store/metrics/metrics.js';
 import type { RespServer } from '../store/server/connection/resp-server.js';
 import type { ReloadReport } from '../store/settings/reload.js';
@@ -28,6 +29,8 @@ export interface ServicesOptions {
   /** Reloads this node's configuration. Throws ConfigError. */
   readonly reload: () => ReloadReport;
   readonly checks: readonly ProductChecks[];
+  /** The total size of the large replies that are handled at once. Default: a share of the heap */
+  readonly replyBytesMax?: number;
 }
 
 export type Services = Readonly<ReturnType<typeof createServices>>;
@@ -40,6 +43,7 @@ export function createServices({
   logger,
   reload,
   checks,
+  replyBytesMax,
 }: ServicesOptions) {
   const tokens = new Tokens(server, signer, entropy);
   const authentication = new Authentication(server, tokens, entropy);
@@ -62,5 +66,6 @@ export function createServices({
     queues: new JobQueues(server, logger),
     metrics: new Metrics(server),
     clients: new DataClients(server),
+    replies: new BodyBudget(replyBytesMax),
   };
 }

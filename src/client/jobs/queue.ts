@@ -26,6 +26,7 @@ import { JobEvents } from './events.js';
 import { type BatchTiming, perTurnTiming, type QueueTiming } from './group-commit.js';
 import {
   checkIdentifier,
+  DATA_BYTES_MAX,
   DELAY_MS_MAX,
   encodeFailure,
   integer,
@@ -232,6 +233,13 @@ function requireLease(call: string, given: Lease): void {
   if (error !== null) throw error;
 }
 
+export const LEASE_WITHIN = Symbol.for('helios-atlas.lease-within');
+
+interface LeaseRoom {
+  reserve(bytes: number): Promise<void>;
+  release(): void;
+}
+
 export const LEASE_MS_MAX = 86_400_000;
 /** Attempts to delete a queue to which producers keep adding jobs. */
 const DELETE_ATTEMPTS_MAX = 10;
@@ -402,7 +410,12 @@ export class JobQueue<Payload = unknown, Result = unknown> {
   }
 
   /** Leases ready jobs. Call ack(), nack() or release() for each, or use a JobWorker instead. */
-  async lease(options: LeaseOptions = {}): Promise<Job<Payload>[]> {
+  lease(options: LeaseOptions = {}): Promise<Job<Payload>[]> {
+    return this[LEASE_WITHIN](options, null);
+  }
+
+  /** Like lease(). The HTTP API holds `room` for the jobs during each attempt, but not in between. */
+  async [LEASE_WITHIN](options: LeaseOptions, room: LeaseRoom | null): Promise<Job<Payload>[]> {
     const { clock } = this.#options;
     requireOptions('E_JOB', 'lease(options)', options, LEASE_KINDS);
     const max = integer('max', options.max ?? 1, 1, 1_000);
@@ -410,7 +423,10 @@ export class JobQueue<Payload = unknown, Result = unknown> {
     if (maxBytes !== undefined) integer('maxBytes', maxBytes, 1, Number.MAX_SAFE_INTEGER);
     const leaseMs = integer('leaseMs', options.leaseMs ?? 30_000, 1, LEASE_MS_MAX);
     const deadline = clock.monotonic() + integer('waitMs', options.waitMs ?? 0, 0, LEASE_MS_MAX);
+    // The first job may exceed `maxBytes`.
+    const bytesMax = Math.min(max * DATA_BYTES_MAX, Math.max(maxBytes ?? Infinity, DATA_BYTES_MAX));
     for (;;) {
+      if (room !== null) await room.reserve(bytesMax);
       const { jobs, dueMs } = await this.#leases.ask({
         max,
         maxBytes,
@@ -418,6 +434,7 @@ export class JobQueue<Payload = unknown, Result = unknown> {
         caller: 'once',
       });
       if (jobs.length > 0) return jobs as Job<Payload>[];
+      room?.release();
       // The script spent its work budget on throttled groups or due jobs, so call it again.
       if (dueMs === 0) continue;
       const left = deadline - clock.monotonic();

@@ -193,6 +193,10 @@ function wrapCall(
       if (stream.cancelled) run();
       else stream.once('cancelled', run);
     },
+    onEnd(run) {
+      if (stream.destroyed) run();
+      else stream.once('close', run);
+    },
   };
   return {
     request,

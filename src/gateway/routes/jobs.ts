@@ -11,6 +11,7 @@ import {
   type NewJob,
   NoResultError,
 } from '../../client/jobs/jobs.js';
+import { LEASE_WITHIN } from '../../client/jobs/queue.js';
 import { HttpError } from '../../platform/http/http.js';
 import { elementsOf, fieldOf } from '../../service/json-source.js';
 import type { Response } from '../../service/response.js';
@@ -280,7 +281,7 @@ function admitLongPoll({ request, server }: Pick<Call, 'request' | 'server'>): v
 }
 
 async function leaseJobs(call: Call<z.output<typeof leaseQuery>>): Promise<Response> {
-  const { caller, input, request } = call;
+  const { caller, input, request, replyRoom } = call;
   const { queues, authorization } = call.services;
   const { max_jobs: max, visibility_ms: leaseMs, wait_ms: waitMs } = input;
   const maxBytes = Math.min(input.max_bytes, BATCH_BYTES_MAX);
@@ -289,13 +290,13 @@ async function leaseJobs(call: Call<z.output<typeof leaseQuery>>): Promise<Respo
     queues.of(authorization.check(caller!, writeSpec.permission), input.queue, 'write');
   let jobs: Job[];
   if (waitMs === 0) {
-    jobs = await from.lease({ max, maxBytes, leaseMs });
+    jobs = await from[LEASE_WITHIN]({ max, maxBytes, leaseMs }, replyRoom);
   } else {
     admitLongPoll(call);
     const poll = abortOnLeave(call);
     const unwatch = authorization.watch(checkAccess, () => poll.abort());
-    const { signal } = poll;
-    jobs = await from.lease({ max, maxBytes, leaseMs, waitMs, signal }).finally(unwatch);
+    const options = { max, maxBytes, leaseMs, waitMs, signal: poll.signal };
+    jobs = await from[LEASE_WITHIN](options, replyRoom).finally(unwatch);
   }
   const releaseJobs = (): Promise<unknown> => Promise.all(jobs.map((job) => from.release(job)));
   try {

@@ -3,6 +3,9 @@
 import { isUtf8 } from 'node:buffer';
 import { z } from 'zod';
 import { HttpError } from '../../platform/http/http.js';
+import { isString } from '../../store/keyspace/value.js';
+import { utf8Bytes } from '../../store/server/inspect/byte-text.js';
+import type { Server } from '../../store/server/server.js';
 import { type Route, route } from '../route.js';
 
 const KEY_PATH = '/api/v1/kv/{key}';
@@ -39,6 +42,13 @@ const setValue: Parameters<typeof route<typeof setSpec.input>>[1] = async ({ inp
   return { success: true };
 };
 
+/** The length of a string as this node last saw it; 0 for a number, or if it has none. */
+function localLength({ group }: Server, key: string): number {
+  const { keyspace, time } = group.machine;
+  const value = keyspace.database(0).peek(utf8Bytes(key), time);
+  return value !== undefined && isString(value) && typeof value !== 'number' ? value.length : 0;
+}
+
 export const kvRoutes: readonly Route[] = [
   route(
     {
@@ -48,7 +58,8 @@ export const kvRoutes: readonly Route[] = [
       summary: 'Returns a value',
       input: z.object({ key: keySchema }),
     },
-    async ({ input, data }) => {
+    async ({ input, data, server, replyRoom }) => {
+      await replyRoom.reserve(localLength(server, input.key));
       const [value, seconds] = await Promise.all([
         data.bytes('get', input.key),
         data.call('ttl', input.key),

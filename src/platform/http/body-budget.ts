@@ -1,6 +1,7 @@
 // Bounds the memory of the large request bodies that a server handles at once. A request that does
 // not fit waits, unread, until earlier ones have been answered. While a request waits, uploads that
-// have stalled lose their room. No owner gets more than half of the budget.
+// have stalled lose their room. No owner gets more than half of the budget. Large replies use a
+// second budget (gateway/reply-room.ts).
 
 import { getHeapStatistics } from 'node:v8';
 
@@ -17,12 +18,13 @@ const PROGRESS_BYTES_MIN = 1024;
 export interface Upload {
   /** The size that the body may reach. */
   readonly bytes: number;
-  readonly socket: { readonly bytesRead: number };
+  /** Shows the progress of an upload. A reply has none, and never counts as stalled. */
+  readonly socket?: { readonly bytesRead: number };
   /** The account that sends it. Without one, only the whole budget applies. */
   readonly owner?: string | undefined;
   onGranted(): void;
   /** Must fail the request, and so release its reservation. */
-  onStalled(): void;
+  onStalled?(): void;
 }
 
 export interface Reservation {
@@ -77,7 +79,8 @@ export class BodyBudget {
       if (this.#grantedBytes > 0 && this.#grantedBytes + next.bytes > this.#bytesMax) break;
       this.#waiting.delete(next);
       this.#granted.set(next, next.bytes);
-      this.#receiving.set(next, { bytesRead: next.socket.bytesRead, idleChecks: 0 });
+      if (next.socket)
+        this.#receiving.set(next, { bytesRead: next.socket.bytesRead, idleChecks: 0 });
       this.#grantedBytes += next.bytes;
       next.onGranted();
     }
@@ -99,11 +102,11 @@ export class BodyBudget {
   /** Counts checks instead of time, so that a pause of this process is not blamed on clients. */
   #failStalled(): void {
     for (const [upload, progress] of this.#receiving) {
-      const { bytesRead } = upload.socket;
+      const { bytesRead } = upload.socket!;
       const hasProgressed = bytesRead - progress.bytesRead >= PROGRESS_BYTES_MIN;
       progress.bytesRead = bytesRead;
       progress.idleChecks = hasProgressed ? 0 : progress.idleChecks + 1;
-      if (progress.idleChecks >= IDLE_CHECKS_MAX) upload.onStalled();
+      if (progress.idleChecks >= IDLE_CHECKS_MAX) upload.onStalled?.();
     }
   }
 }

@@ -46,6 +46,8 @@ export interface HttpRequest {
   readonly hasLeft: boolean;
   /** Calls `run` if the client disconnects before it has the response, or has already done so. */
   onLeave(run: () => void): void;
+  /** Calls `run` once the response has been sent, or the client has disconnected. */
+  onEnd(run: () => void): void;
 }
 
 /** A streaming response. */
@@ -334,7 +336,12 @@ class IncomingRequest implements HttpRequest {
 
   onLeave(run: () => void): void {
     if (this.hasLeft) run();
-    else this.#outgoing.once('close', () => this.#outgoing.writableFinished || run());
+    else this.onEnd(() => this.#outgoing.writableFinished || run());
+  }
+
+  onEnd(run: () => void): void {
+    if (this.hasLeft) run();
+    else this.#outgoing.once('close', run);
   }
 }
 
