@@ -1,48 +1,44 @@
 // Validates the JSON of one message. It refuses every field that Helios does not implement, and
-// every value that could add a line to the header.
+// every value that the message could not carry. Lists are counted before their items are read.
 
-import MimeNode from 'nodemailer/lib/mime-node';
 import { z } from 'zod';
 import { fieldProblems, PLAIN_MESSAGES } from '../../base/text/field-problems.js';
-import { parseAddress } from '../address/mailbox.js';
+import { attachmentOf } from './attachment.js';
 import { SendingError } from './errors.js';
-
-export interface NamedAddress {
-  readonly name: string;
-  readonly address: string;
-}
+import { callerField, decoded, hasControls, parseMailbox } from './header-fields.js';
+import { LongText } from './request-body.js';
 
 const LINE_LENGTH_MAX = 4_000;
-const HEADERS_MAX = 100;
-const ATTACHMENTS_MAX = 100;
-const NAME_AND_ADDRESS = /^(?:"((?:[^"\\]|\\.)*)"\s*|([^<>]*))<([^<>]*)>$/;
-/** Finds the end of an earlier address in what would pass as the unquoted name of the last. */
-const LISTED_ADDRESS = /@[^\s@,;]+\s*[,;]/;
+/** For header fields, attachments, tags and the fields of any object. */
+const ITEMS_MAX = 100;
+/** Every event of every recipient repeats the tags. */
+const TAGS_LENGTH_MAX = 4_000;
+const ADDRESS_FIELDS = ['to', 'cc', 'bcc', 'reply_to'];
 const FIELD_NAME = /^[!-9;-~]{1,200}$/;
 /** Other fields of the request determine these. */
 const COMPOSED_FIELD =
   /^(?:from|to|cc|bcc|subject|mime-version|content-(?:type|transfer-encoding))$/i;
-/** A multipart type would need parts, and the content is only bytes. */
-const CONTENT_TYPE = /^(?!multipart\/)[\w.+-]+\/[\w.+-]+\s*(?:;[ -~]*)?$/i;
-const MAY_BE_EMPTY = new Set(['subject', 'text', 'html', 'content']);
+const CONTENT_TYPE = /^[\w.+-]{1,127}\/[\w.+-]{1,127}\s*(?:;[ -~]{0,700})?$/;
+const MAY_BE_EMPTY = new Set(['subject', 'text', 'html', 'content', 'value']);
 const NOT_SUPPORTED = 'is not supported';
+const UNWRITABLE = 'expected ASCII outside names, in words that fit into a line of 998 characters';
 
 const unsupported = z.unknown().refine(() => false, NOT_SUPPORTED);
 
 const line = z
-  .string()
+  .string({
+    error: ({ input }) =>
+      input instanceof LongText ? `expected at most ${LINE_LENGTH_MAX} characters` : undefined,
+  })
   .max(LINE_LENGTH_MAX, { abort: true })
   .trim()
-  .regex(/^[\t\P{Cc}]*$/u, 'must not contain line breaks or control characters');
+  // Laravel passes on the folds of a long field.
+  .overwrite((text) => text.replace(/\r\n(?=[ \t])/g, ''))
+  .refine((text) => !hasControls(text), 'must not contain line breaks or control characters');
 
-const mailbox = line.transform((text, context): NamedAddress => {
-  const [, quoted, bare = '', given = text] = NAME_AND_ADDRESS.exec(text) ?? [];
-  const isSingle = !/[<>]/.test(given) && !LISTED_ADDRESS.test(bare);
-  const address = isSingle ? parseAddress(given.toWellFormed()) : null;
-  // The composer would silently leave out an address that it cannot write.
-  if (address !== null && MimeNode.encodeHeaderValue('To', { name: '', address }) !== '') {
-    return { name: quoted?.replace(/\\(.)/g, '$1') ?? bare.trim(), address };
-  }
+const mailbox = line.transform((text, context) => {
+  const parsed = parseMailbox(text);
+  if (parsed !== null) return parsed;
   context.addIssue('expected one address, as ann@example.org or Ann <ann@example.org>');
   return z.NEVER;
 });
@@ -52,45 +48,72 @@ const mailboxes = z.preprocess(
   z.array(mailbox),
 );
 
-const byteList = z.array(z.int().min(0).max(255));
+/** A string of any length, in UTF-8. */
+const text = z.unknown().transform((value, context) => {
+  if (value instanceof LongText) return value.bytes;
+  if (typeof value === 'string') return Buffer.from(value);
+  context.addIssue('expected text');
+  return z.NEVER;
+});
 
-/** Some of Resend's libraries send an array of bytes, or the JSON of a Buffer. */
+/** Some of Resend's libraries send a list of bytes, or the JSON of a Buffer. */
 const bytes = z.union([
-  byteList,
-  z.object({ type: z.literal('Buffer'), data: byteList }).transform(({ data }) => data),
+  z.instanceof(Buffer),
+  z.object({ type: z.literal('Buffer'), data: z.instanceof(Buffer) }).transform(({ data }) => data),
 ]);
 
-/** The decoder skips spaces, so it would turn a few plain words into garbage. */
-const base64 = z.string().refine((text) => !/\S \S/.test(text));
+const content = z.union(
+  [
+    text.transform((bytes) => ({ bytes, isString: true })),
+    bytes.transform((bytes) => ({ bytes, isString: false })),
+  ],
+  'expected base64, text or a list of bytes',
+);
 
-const content = z.unknown().transform((value, context) => {
-  try {
-    if (Buffer.isBuffer(value)) return value;
-    if (typeof value !== 'string') return Buffer.from(bytes.parse(value));
-    return Buffer.from(Uint8Array.fromBase64(base64.parse(value)).buffer);
-  } catch {
-    context.addIssue('expected base64');
-    return z.NEVER;
-  }
-});
+/** Mail programs decode a file name again, however it is written. */
+const filename = line
+  .transform(decoded)
+  .refine((name) => decoded(name) === name, 'must not be encoded twice');
+
+const contentId = line.regex(/^[!-~]{1,200}$/, 'expected ASCII without spaces').optional();
 
 const attachment = fieldsOf({
   path: z.never(`${NOT_SUPPORTED}, because a mail node fetches nothing; send content`).optional(),
   content,
-  filename: z.union([z.literal(false), line]).optional(),
+  filename: z.union([z.literal(false), filename]).optional(),
   content_type: line.regex(CONTENT_TYPE, 'expected a type such as image/png').optional(),
-  content_id: line.regex(/^[!-~]{1,200}$/, 'expected ASCII without spaces').optional(),
+  content_id: contentId,
+  inline_content_id: contentId,
+}).transform((given, context) => {
+  const parsed = attachmentOf(given);
+  if (parsed !== null) return parsed;
+  const message = 'expected base64, or a content_type or filename that stands for text';
+  context.addIssue({ code: 'custom', path: ['content'], message });
+  return z.NEVER;
 });
 
-const headers = z.record(z.string(), line).superRefine((fields, context) => {
-  const names = Object.keys(fields);
-  if (names.length > HEADERS_MAX) return context.addIssue(`expected at most ${HEADERS_MAX} fields`);
-  for (const name of names) {
+const headers = counted(z.record(z.string(), line)).superRefine((fields, context) => {
+  for (const [name, value] of Object.entries(fields)) {
     const refuse = (message: string) => context.addIssue({ code: 'custom', path: [name], message });
     if (!FIELD_NAME.test(name)) refuse('is not the name of a header field');
-    if (COMPOSED_FIELD.test(name)) refuse('is set from the other fields of the request');
+    else if (COMPOSED_FIELD.test(name)) refuse('is set from the other fields of the request');
+    else if (callerField(name, value) === null) refuse(UNWRITABLE);
   }
 });
+
+const tagText = z
+  .string()
+  .regex(/^[\w-]{0,256}$/, 'expected up to 256 ASCII letters, digits, _ and -');
+
+const tags = counted(z.array(fieldsOf({ name: tagText, value: tagText }))).transform(
+  (list, context) => {
+    const pairs = list.map(({ name, value }) => [name, value] as const);
+    if (new Map(pairs).size < pairs.length) context.addIssue('expected each name only once');
+    if (pairs.flat().join('').length > TAGS_LENGTH_MAX)
+      context.addIssue(`expected at most ${TAGS_LENGTH_MAX} characters in all names and values`);
+    return Object.fromEntries(pairs);
+  },
+);
 
 const email = fieldsOf({
   from: mailbox,
@@ -98,29 +121,51 @@ const email = fieldsOf({
   cc: mailboxes.default([]),
   bcc: mailboxes.default([]),
   reply_to: mailboxes.default([]),
-  subject: line,
-  text: z.string().optional(),
-  html: z.string().optional(),
+  subject: line.transform(decoded),
+  text: text.optional(),
+  html: text.optional(),
   headers: headers.default({}),
-  attachments: z.array(attachment).max(ATTACHMENTS_MAX).default([]),
+  attachments: counted(z.array(attachment)).default([]),
+  tags: tags.optional(),
 });
 
 export type Email = z.output<typeof email>;
 
+/** Refuses a long list or a large object before `schema` examines its items. */
+function counted<Schema extends z.ZodType>(schema: Schema) {
+  const countOf = (value: unknown): number => {
+    if (Array.isArray(value)) return value.length;
+    return isRecord(value) ? Object.keys(value).length : 0;
+  };
+  const isShort = (value: unknown): boolean => countOf(value) <= ITEMS_MAX;
+  return z.unknown().refine(isShort, `expected at most ${ITEMS_MAX} items`).pipe(schema);
+}
+
+function isRecord(value: unknown): value is Record<string, unknown> {
+  return value instanceof Object && Object.getPrototypeOf(value) === Object.prototype;
+}
+
 /** Applications and Resend's libraries write an absent field as null, or leave it empty. */
 function fieldsOf<Shape extends z.ZodRawShape>(shape: Shape) {
   const withoutAbsent = (value: unknown): unknown => {
-    if (typeof value !== 'object' || value === null || Array.isArray(value)) return value;
+    if (!isRecord(value)) return value;
     const isPresent = ([name, field]: [string, unknown]): boolean => {
       if (field === '') return MAY_BE_EMPTY.has(name);
       return Array.isArray(field) ? field.length > 0 : field !== null;
     };
     return Object.fromEntries(Object.entries(value).filter(isPresent));
   };
-  return z.preprocess(withoutAbsent, z.object(shape).catchall(unsupported));
+  return counted(z.preprocess(withoutAbsent, z.object(shape).catchall(unsupported)));
 }
 
-export function parseEmail(value: unknown): Email | SendingError {
+export function parseEmail(value: unknown, maxRecipients: number): Email | SendingError {
+  // A transaction counts the recipients exactly, without their duplicates.
+  const addressesMax = Math.max(maxRecipients, ITEMS_MAX);
+  for (const name of ADDRESS_FIELDS) {
+    const list = isRecord(value) ? value[name] : null;
+    if (Array.isArray(list) && list.length > addressesMax)
+      return new SendingError(422, `${name}: expected at most ${addressesMax} addresses`);
+  }
   const { data, error } = email.safeParse(value, PLAIN_MESSAGES);
   if (error !== undefined) return new SendingError(422, fieldProblems(error), errorNameOf(error));
   if (data.text !== undefined || data.html !== undefined) return data;

@@ -1,65 +1,181 @@
-// Parses the body of a request. Large attachments bypass the JSON parser: one non-ASCII character
-// would double the memory of the whole text, and a list of bytes would exceed the limit on values.
+// Parses the JSON of a request from its bytes, so that memory does not depend on what they contain.
+// JSON.parse() would hold the body as text and again as values, both at twice their size after one
+// character outside Latin-1, and would turn each byte in an attachment's list into a value.
 
 import { isUtf8 } from 'node:buffer';
-import { z } from 'zod';
-import { parseLimitedJson } from '../../service/json-limit.js';
+import { JSON_VALUES_MAX } from '../../service/json-limit.js';
 import { SendingError } from './errors.js';
 
-/** Null for a list of numbers that are not all bytes. */
-type FileContent = string | Buffer | null;
+/** Stands for a string that is too long for any field but a text or an attachment. */
+export class LongText {
+  /** UTF-8. */
+  readonly bytes: Buffer;
 
-/** Inside a JSON string every quote is escaped, so this matches only a whole value of a field. */
-const CONTENT =
-  /("content"\s*:\s*)(?:"([\w+/=]+)"|\[([\d,\s]+)\]|\{"type":"Buffer","data":\[([\d,]+)\]\})/g;
-/** Longer than any valid header field, which may have the name `content` too. */
-const LARGE_CONTENT_LENGTH = 4_096;
-const LIST_SLICE_LENGTH = 64 * 1_024;
+  constructor(bytes: Buffer) {
+    this.bytes = bytes;
+  }
+}
 
-const withAttachments = z.object({ attachments: z.array(z.unknown()) });
+const SPACE = 0x20;
+const QUOTE = 0x22;
+const COMMA = 0x2c;
+const ZERO = 0x30;
+const COLON = 0x3a;
+const LIST_START = 0x5b;
+const BACKSLASH = 0x5c;
+const LIST_END = 0x5d;
+const LETTER_U = 0x75;
+const OBJECT_START = 0x7b;
+const OBJECT_END = 0x7d;
+const WHITE_SPACE = new Set(Buffer.from(' \t\r\n'));
+const LITERAL = /^[\w.+-]*/;
+const LITERAL_BYTES_MAX = 32;
+/** The second is that of a Buffer's JSON. */
+const BYTE_FIELDS = ['content', 'data'];
+/** More than a header field takes, even if all its characters are escaped. */
+const SLICE_BYTES = 32 * 1_024;
+const NAME_LENGTH_MAX = 500;
+const DEPTH_MAX = 20;
 
-/** Throws an HttpError. */
+/**
+ * Like JSON.parse(), but a long string becomes a LongText, and an attachment's list of bytes a
+ * Buffer. Overwrites `body`. Throws a SendingError.
+ */
 export function parseRequestBody(body: Buffer): unknown {
   if (!isUtf8(body)) throw new SendingError(400, 'the body is not UTF-8');
-  // The search for attachments copies the body.
-  if (!body.includes('"content"')) return parseLimitedJson(body.toString());
-  const contents: FileContent[] = [];
-  let outline = '';
-  let from = 0;
-  for (const match of body.toString('latin1').matchAll(CONTENT)) {
-    const [whole, name, base64, list, bufferData] = match;
-    if (whole.length - name!.length < LARGE_CONTENT_LENGTH) continue;
-    outline += `${body.toString('utf8', from, match.index)}${name}${contents.length} `;
-    contents.push(base64 ?? bytesIn(list ?? bufferData!));
-    from = match.index + whole.length;
-  }
-  const value = parseLimitedJson(outline + body.toString('utf8', from));
-  if (contents.length > 0) for (const message of [value].flat()) restore(message, contents);
-  return value;
+  return new BodyParser(body).parse();
 }
 
-/** In the outline, a content is its index. No other field accepts a number. */
-function restore(message: unknown, contents: FileContent[]): void {
-  for (const file of withAttachments.safeParse(message).data?.attachments ?? []) {
-    if (typeof file !== 'object' || file === null || !('content' in file)) continue;
-    const index = file.content;
-    if (typeof index !== 'number' || contents[index] === undefined) continue;
-    file.content = contents[index];
-    // A client that writes indexes itself must not multiply a content.
-    contents[index] = null;
+class BodyParser {
+  readonly #body: Buffer;
+  #at = 0;
+  #valueCount = 0;
+
+  constructor(body: Buffer) {
+    this.#body = body;
+  }
+
+  parse(): unknown {
+    const value = this.#value(0);
+    if (this.#peek() !== undefined) throw this.#syntaxError();
+    return value;
+  }
+
+  #value(depth: number): unknown {
+    this.#valueCount += 1;
+    if (this.#valueCount > JSON_VALUES_MAX || depth > DEPTH_MAX) {
+      const expected = `at most ${JSON_VALUES_MAX}, in ${DEPTH_MAX} levels`;
+      throw new SendingError(413, `the body has too many JSON values; expected ${expected}`);
+    }
+    if (this.#take(QUOTE)) return this.#string();
+    if (this.#take(LIST_START)) return this.#items(LIST_END, () => this.#value(depth + 1));
+    if (this.#take(OBJECT_START))
+      return Object.fromEntries(this.#items(OBJECT_END, () => this.#field(depth + 1)));
+    const ahead = this.#body.toString('latin1', this.#at, this.#at + LITERAL_BYTES_MAX);
+    const [literal] = LITERAL.exec(ahead)!;
+    this.#at += literal.length;
+    return this.#scalar(literal);
+  }
+
+  #items<T>(end: number, read: () => T): T[] {
+    const items: T[] = [];
+    while (!this.#take(end)) {
+      if (items.length > 0 && !this.#take(COMMA)) throw this.#syntaxError();
+      items.push(read());
+    }
+    return items;
+  }
+
+  #field(depth: number): [name: string, value: unknown] {
+    const name = this.#take(QUOTE) ? this.#string() : null;
+    if (name === null || !this.#take(COLON)) throw this.#syntaxError();
+    if (typeof name !== 'string' || name.length > NAME_LENGTH_MAX)
+      throw new SendingError(422, `expected at most ${NAME_LENGTH_MAX} characters in a field name`);
+    const start = this.#at;
+    const bytes = BYTE_FIELDS.includes(name) && this.#take(LIST_START) ? this.#bytes() : null;
+    if (bytes === null) this.#at = start;
+    return [name, bytes ?? this.#value(depth)];
+  }
+
+  /** The rest of a list. Null unless it has only bytes. */
+  #bytes(): Buffer | null {
+    const body = this.#body;
+    const end = body.indexOf(LIST_END, this.#at);
+    if (end < 0) return null;
+    const bytes = Buffer.allocUnsafe(Math.ceil((end - this.#at) / 2));
+    let length = 0;
+    for (; !this.#take(LIST_END); length += 1) {
+      if (length > 0 && !this.#take(COMMA)) return null;
+      this.#peek();
+      const start = this.#at;
+      let byte = 0;
+      for (; isDigit(body[this.#at]); this.#at += 1) byte = 10 * byte + body[this.#at]! - ZERO;
+      if (this.#at === start || byte > 255) return null;
+      bytes[length] = byte;
+    }
+    return bytes.subarray(0, length);
+  }
+
+  /** The rest of a string. No escape is shorter than its character, so it is decoded in place. */
+  #string(): string | LongText {
+    const body = this.#body;
+    const start = this.#at;
+    for (let end = start; ;) {
+      const from = this.#at;
+      this.#at = endOfSlice(body, from);
+      if (this.#at >= body.length) throw this.#syntaxError();
+      const text = this.#scalar(`"${body.toString('utf8', from, this.#at)}"`) as string;
+      const isLast = body[this.#at] === QUOTE;
+      if (isLast) this.#at += 1;
+      if (isLast && from === start) return text;
+      end += body.write(text, end);
+      if (isLast) return new LongText(body.subarray(start, end));
+    }
+  }
+
+  #scalar(json: string): unknown {
+    try {
+      return JSON.parse(json);
+    } catch {
+      throw this.#syntaxError();
+    }
+  }
+
+  /** The next byte that is not white space. */
+  #peek(): number | undefined {
+    const body = this.#body;
+    while (body[this.#at]! <= SPACE && WHITE_SPACE.has(body[this.#at]!)) this.#at += 1;
+    return body[this.#at];
+  }
+
+  #take(byte: number): boolean {
+    if (this.#peek() !== byte) return false;
+    this.#at += 1;
+    return true;
+  }
+
+  #syntaxError(): SendingError {
+    return new SendingError(400, `the body is not JSON: invalid syntax up to byte ${this.#at}`);
   }
 }
 
-/** `list` has only digits, commas and white space. Each slice is within the limit on values. */
-function bytesIn(list: string): Buffer | null {
-  const slices: Buffer[] = [];
-  for (let from = 0; from < list.length;) {
-    const comma = list.indexOf(',', from + LIST_SLICE_LENGTH);
-    const end = comma < 0 ? list.length : comma;
-    const numbers = parseLimitedJson(`[${list.slice(from, end)}]`) as number[];
-    if (numbers.some((number) => number > 255)) return null;
-    slices.push(Buffer.from(numbers));
-    from = end + 1;
+function isDigit(byte = 0): boolean {
+  return byte >= ZERO && byte <= ZERO + 9;
+}
+
+/** The position of the string's closing quote, or of a character boundary after SLICE_BYTES. */
+function endOfSlice(body: Buffer, from: number): number {
+  let at = from;
+  while (at < body.length && body[at] !== QUOTE) {
+    if (at - from >= SLICE_BYTES && !continuesCharacter(body, at)) break;
+    if (body[at] !== BACKSLASH) at += 1;
+    else at += body[at + 1] === LETTER_U ? 6 : 2;
   }
-  return Buffer.concat(slices);
+  return at;
+}
+
+/** True within a UTF-8 sequence, and between two escaped halves of a surrogate pair. */
+function continuesCharacter(body: Buffer, at: number): boolean {
+  const around = body.toString('latin1', at - 6, at + 4);
+  return (body[at]! & 0xc0) === 0x80 || /^\\ud[89ab]..\\ud[c-f]/i.test(around);
 }

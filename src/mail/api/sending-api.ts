@@ -137,9 +137,10 @@ export class SendingApi {
     }
     const { maxMessageBytes } = this.#reception.options.config;
     const body = await request.body(maxMessageBytes, user);
+    // The hash comes first, because the parser overwrites the body.
     return {
-      value: parseRequestBody(body),
       key: key === undefined ? null : { user, key, content: hash('sha256', body), recipients: [] },
+      value: parseRequestBody(body),
     };
   }
 

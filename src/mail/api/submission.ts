@@ -37,7 +37,7 @@ export async function submitMessages(
   const transactions = new Map<number, ApiTransaction>();
   for (const [index, message] of messages.entries()) {
     if (results[index] !== null) continue;
-    const email = parseEmail(message);
+    const email = parseEmail(message, config.maxRecipients);
     if (email instanceof SendingError) results[index] = email;
     else transactions.set(index, new ApiTransaction(login, email));
   }

@@ -56,7 +56,7 @@ export class ApiTransaction {
     intake: IntakeOptions,
     key: SubmissionKey | undefined,
   ): Promise<string | SendingError> {
-    const id = await this.#session.submit(composeMessage(this.#email, intake), key);
+    const id = await this.#session.submit(composeMessage(this.#email, intake.entropy), key);
     if (!(id instanceof SmtpReply)) return id ?? '';
     // As in SMTP, a message that the filter rejects has used its quota.
     return id.responseCode < 500 ? this.#fail(id, '') : errorOfReply(id);
