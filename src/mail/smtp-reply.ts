@@ -28,6 +28,9 @@ export class LimitReply extends SmtpReply {
   }
 }
 
+/** The refusal of a recipient who is on the suppression list. */
+export class SuppressedReply extends SmtpReply {}
+
 /**
  * Extracts the enhanced status code from `text`. Falls back to a generic one if it is missing or
  * contradicts `code`. A `code` of 0 means that there was no reply.

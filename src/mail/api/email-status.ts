@@ -1,7 +1,12 @@
 // Presents a message of the history as Resend's `email` object. The history keeps neither the
 // content nor the header, so `to` lists all recipients.
 
-import type { MessageHistory, RecipientOutcome } from '../history/history-types.js';
+import type {
+  MessageHistory,
+  RecipientHistory,
+  RecipientOutcome,
+} from '../history/history-types.js';
+import { uuidOf } from '../message/queue-uuid.js';
 
 /** The first outcome in this order that any recipient has is the state of the message. */
 const EVENT_BY_OUTCOME: Readonly<Record<RecipientOutcome, string>> = {
@@ -21,12 +26,13 @@ const EVENT_BY_OUTCOME: Readonly<Record<RecipientOutcome, string>> = {
 
 export function emailStatus(message: MessageHistory): object {
   const { id, from, messageId, subject, receivedAt, recipients } = message;
-  const outcomes = new Set<string>(recipients.map(({ outcome }) => outcome));
+  const events = recipients.flatMap((recipient) => recipient.events);
+  const tags = Object.entries(events.find((event) => event.tags)?.tags ?? {});
   return {
     object: 'email',
-    id,
+    id: uuidOf(id),
     message_id: `<${messageId}>`,
-    created_at: new Date(receivedAt ?? recipients[0]!.events[0]!.at).toISOString(),
+    created_at: new Date(receivedAt ?? events[0]!.at).toISOString(),
     from,
     to: recipients.map(({ to }) => to),
     cc: null,
@@ -36,6 +42,15 @@ export function emailStatus(message: MessageHistory): object {
     html: null,
     text: null,
     scheduled_at: null,
-    last_event: Object.entries(EVENT_BY_OUTCOME).find(([outcome]) => outcomes.has(outcome))?.[1],
+    last_event: lastEventOf(recipients),
+    ...(tags.length > 0 && { tags: tags.map(([name, value]) => ({ name, value })) }),
   };
+}
+
+/** A suppressed recipient counts only if there is no other. */
+function lastEventOf(recipients: readonly RecipientHistory[]): string {
+  const wanted = recipients.filter(({ events }) => !events.at(-1)!.suppressed);
+  const outcomes = new Set<string>(wanted.map(({ outcome }) => outcome));
+  const found = Object.entries(EVENT_BY_OUTCOME).find(([outcome]) => outcomes.has(outcome));
+  return found?.[1] ?? 'suppressed';
 }

@@ -19,6 +19,7 @@ import {
 import { json } from '../../service/response.js';
 import { loginScopeOf } from '../address/login-scope.js';
 import type { MailHistory } from '../history/reader.js';
+import { uuidOf } from '../message/queue-uuid.js';
 import { KEY_LENGTH_MAX } from '../queue/idempotency-keys.js';
 import type { InboundSession } from '../receive/inbound-session.js';
 import type { Reception } from '../receive/reception.js';
@@ -108,7 +109,7 @@ export class SendingApi {
     const submission = { messages: [value], isStrict: true, key };
     const [id] = await submitMessages(this.#reception.options, session, submission);
     if (id instanceof SendingError) throw id;
-    return json(200, { id });
+    return json(200, { id: uuidOf(id!) });
   }
 
   async #sendBatch(request: ApiRequest, session: InboundSession): Promise<HttpResponse> {
@@ -156,7 +157,7 @@ export class SendingApi {
 
 /** `data` lists the queued messages in their order, and `errors` all others, also in an error. */
 function batchResponse(results: readonly SubmissionResult[], isStrict: boolean): HttpResponse {
-  const data = results.flatMap((id) => (typeof id === 'string' ? { id } : []));
+  const data = results.flatMap((id) => (typeof id === 'string' ? { id: uuidOf(id) } : []));
   const errors = results.flatMap((result, index) =>
     typeof result === 'string' ? [] : { index, message: result?.message ?? NOT_ATTEMPTED },
   );

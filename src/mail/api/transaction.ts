@@ -1,5 +1,5 @@
 // One message of a request, as the commands of an SMTP transaction. Unlike SMTP, a response has no
-// room for a single recipient, so the message is queued for all of them or for none.
+// room for a single recipient. A suppressed one is skipped, and any other refusal stops the message.
 
 import type { SMTPServerAddress } from 'smtp-server';
 import { isAscii } from '../address/domains.js';
@@ -14,6 +14,10 @@ import type { Email } from './email.js';
 import { errorOfReply, type SendingError } from './errors.js';
 
 const RECIPIENT_FIELDS = ['to', 'cc', 'bcc'] as const;
+/** For a report whose only recipient is the node itself. */
+const NO_ID = '0'.repeat(22);
+/** An application reads events, not delay warnings. Later servers get this request too. */
+const NO_WARNING = { notify: ['FAILURE'] };
 
 export class ApiTransaction {
   readonly #email: Email;
@@ -30,6 +34,8 @@ export class ApiTransaction {
     this.#session = login.branch({
       ...login.link,
       envelope: newEnvelope(needsUtf8),
+      skipsSuppressed: true,
+      tags: email.tags,
       pipelinedRecipients: () => this.#pending.values().map(({ address }) => address),
     });
   }
@@ -43,7 +49,7 @@ export class ApiTransaction {
     if (refused !== null) return this.#fail(refused, 'from');
     envelope.mailFrom = sender;
     for (let next = this.#pending.shift(); next !== undefined; next = this.#pending.shift()) {
-      const recipient: SMTPServerAddress = { address: next.address, args: false };
+      const recipient: SMTPServerAddress = { address: next.address, args: false, dsn: NO_WARNING };
       const refusal = await session.rcpt(recipient);
       if (refusal !== null) return this.#fail(refusal, `${next.field} (${next.address})`);
       envelope.rcptTo.push(recipient);
@@ -51,13 +57,13 @@ export class ApiTransaction {
     return null;
   }
 
-  /** DATA. Resolves with the queue ID, which is empty if the node itself was the only recipient. */
+  /** DATA. Resolves with the queue ID, or with NO_ID. */
   async send(
     intake: IntakeOptions,
     key: SubmissionKey | undefined,
   ): Promise<string | SendingError> {
     const id = await this.#session.submit(composeMessage(this.#email, intake.entropy), key);
-    if (!(id instanceof SmtpReply)) return id ?? '';
+    if (!(id instanceof SmtpReply)) return id ?? NO_ID;
     // As in SMTP, a message that the filter rejects has used its quota.
     return id.responseCode < 500 ? this.#fail(id, '') : errorOfReply(id);
   }

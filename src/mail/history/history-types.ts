@@ -43,6 +43,8 @@ export interface MailEventData {
   readonly user?: string | undefined;
   /** The client's ENVID parameter (RFC 3461). */
   readonly envid?: string | undefined;
+  /** The tags of a request to the sending API, by name. */
+  readonly tags?: Readonly<Record<string, string>> | undefined;
   readonly bytes?: number | undefined;
   readonly subject?: string | undefined;
   readonly attempt?: number | undefined;
@@ -59,6 +61,8 @@ export interface MailEventData {
   readonly cause?: MailEventCause | undefined;
   /** The next hop had accepted the message, and a report has revealed its failure. */
   readonly late?: true | undefined;
+  /** For `discarded`: the recipient is on the suppression list. */
+  readonly suppressed?: true | undefined;
   /** For a late bounce: the address concerned, if the receiver had forwarded `to` there. */
   readonly finalTo?: string | undefined;
   /** For a complaint: its Feedback-Type (RFC 5965), such as `abuse` or `not-spam`. */

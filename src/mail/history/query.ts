@@ -3,6 +3,7 @@
 
 import { parseDuration } from '../../config/duration.js';
 import { parseIsoTime } from '../../platform/time/iso-time.js';
+import { queueIdOf } from '../message/queue-uuid.js';
 import { FINAL_TYPES, safeText, withoutBrackets } from './events.js';
 import type { MailEvent, MailEventData, MailEventType, RecipientOutcome } from './history-types.js';
 import {
@@ -20,7 +21,7 @@ export interface HistoryQuery extends MessageFilter {
   /** The domain of the sender or the recipient. */
   readonly domain?: string | undefined;
   readonly messageId?: string | undefined;
-  /** A queue ID, or the ID of one of its queue entries. */
+  /** A queue ID, or the ID of one of its queue entries, in either spelling. */
   readonly id?: string | undefined;
   readonly outcomes?: readonly RecipientOutcome[] | undefined;
   /** Unix ms, inclusive. */
@@ -66,7 +67,7 @@ export function idTerm(queueId: string): string {
 export function conditionsOf(query: HistoryQuery): TermConditions {
   const { domain, messageId, id, outcomes } = query;
   const conditions = filterConditions(query).map((terms) => terms.flatMap(withLocalPart));
-  if (id !== undefined) conditions.push([idTerm(id.replace(/\.\d+$/, ''))]);
+  if (id !== undefined) conditions.push([idTerm(queueIdOf(id).replace(/\.\d+$/, ''))]);
   if (messageId !== undefined)
     conditions.push([`message-id:${safeText(withoutBrackets(messageId))}`.toLowerCase()]);
   if (domain !== undefined)

@@ -16,7 +16,7 @@ import { originalsOf } from '../message/envelope.js';
 import { refusalsOf } from '../queue/handover-format.js';
 import type { MessageFacts, RecipientFailure } from '../queue/queue.js';
 import { causeOf } from '../reply-causes.js';
-import { SmtpReply } from '../smtp-reply.js';
+import { type SmtpReply, SuppressedReply } from '../smtp-reply.js';
 import type { MailboxOutcome, SuppressionStore } from './suppression-store.js';
 
 export interface SuppressionGuardParts {
@@ -186,7 +186,7 @@ function replyFor({ source, addedAt, reason }: Suppression): SmtpReply {
   const code = source === 'bounce' ? '5.1.1' : '5.7.1';
   const day = new Date(addedAt).toISOString().slice(0, 10);
   const why = reason === '' ? '' : `: ${reason.replace(/[^ -~]/g, '?').slice(0, 200)}`;
-  return new SmtpReply(
+  return new SuppressedReply(
     550,
     `${code} Recipient is on the suppression list (${source}, ${day})${why}`,
   );

@@ -32,4 +32,8 @@ export interface ReceivedMessage {
   readonly messageId?: string;
   /** Only with history.subjects. */
   readonly subject?: string;
+  /** From the sending API, by name. They have only letters, digits, `_` and `-`. */
+  readonly tags?: Readonly<Record<string, string>> | undefined;
+  /** The suppressed recipients that are not in the envelope, each with the reason. Never stored. */
+  readonly skipped?: ReadonlyMap<string, string> | undefined;
 }

@@ -3,7 +3,7 @@
 
 import { SmtpReply } from '../smtp-reply.js';
 import { withAuthorDomain, withRecipientDomain } from './author-domain.js';
-import { KEY_FIELD } from './message-head.js';
+import { KEY_FIELDS } from './message-head.js';
 
 const LF = 10;
 /** Exim has the same size limit by default. Each line costs time, so short lines need their own. */
@@ -20,7 +20,7 @@ const RECIPIENT_FIELDS = ['to', 'cc'];
 /** A line without a colon in this many bytes is not a header field. */
 const NAME_BYTES_MAX = 1_000;
 const FROM_BYTES_MAX = 64 * 1_024;
-const CAPTURED_FIELDS = ['message-id', 'subject', 'content-type', KEY_FIELD] as const;
+const CAPTURED_FIELDS = ['message-id', 'subject', 'content-type', ...KEY_FIELDS] as const;
 const CAPTURED_BYTES_MAX = 2_000;
 const FIELD_NAME = /^([!-9;-~]+)[ \t]*:/;
 const MBOX_LINE = /^>*From /;
@@ -160,7 +160,7 @@ export class HeaderEditor {
     this.#currentField = name;
     this.#isCapturing =
       !this.#fieldNames.has(name) &&
-      (name === KEY_FIELD || !this.#rules.removed.has(name)) &&
+      (KEY_FIELDS.some((each) => each === name) || !this.#rules.removed.has(name)) &&
       CAPTURED_FIELDS.some((each) => each === name);
     this.#fieldNames.add(name);
     if (name === 'received') this.#receivedCount += 1;

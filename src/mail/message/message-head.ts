@@ -5,8 +5,8 @@ import { asciiDomain, isAscii } from '../address/domains.js';
 import type { ReceivedMessage } from './envelope.js';
 
 export const QUEUE_ID_HEADER = 'X-Helios-Queue-Id';
-/** The field with a client's idempotency key, in lower case. */
-export const KEY_FIELD = 'x-helios-idempotency-key';
+/** The fields with a client's idempotency key, in lower case. The first takes precedence. */
+export const KEY_FIELDS = ['x-helios-idempotency-key', 'resend-idempotency-key'] as const;
 
 /** Fields stripped from submitted mail: they are private, or are added at final delivery. */
 export const STRIPPED_ON_SUBMISSION: ReadonlySet<string> = new Set([
@@ -14,7 +14,7 @@ export const STRIPPED_ON_SUBMISSION: ReadonlySet<string> = new Set([
   'resent-bcc',
   'return-path',
   'content-length',
-  KEY_FIELD,
+  ...KEY_FIELDS,
 ]);
 
 /** The header of a message that begins with `first`, without the line break at its end. */

@@ -8,7 +8,7 @@ import { messageIdOf } from './bodies.js';
 export function baseEvent(
   type: MailEventType,
   entryId: string,
-  { envelope, messageId, user }: ReceivedMessage,
+  { envelope, messageId, user, tags }: ReceivedMessage,
   to: string,
 ): MailEventData {
   const queueId = messageIdOf(entryId);
@@ -22,6 +22,7 @@ export function baseEvent(
     messageId,
     user,
     envid: envelope.dsn?.envid,
+    tags,
   };
 }
 
@@ -59,5 +60,14 @@ export function optOutEvents(
     ...baseEvent('discarded', entryId, facts, to),
     node,
     reply,
+    suppressed: true,
   }));
+}
+
+/** A skipped recipient is accepted and opts out in the same step. */
+export function skippedEvents(id: string, facts: ReceivedMessage): MailEventData[] {
+  const { skipped, envelope, node } = facts;
+  if (skipped === undefined) return [];
+  const own = { ...facts, envelope: { ...envelope, to: [...skipped.keys()] } };
+  return [...acceptedEvents(id, own), ...optOutEvents(id, own, skipped, node)];
 }

@@ -18,6 +18,7 @@ import { type MessageFilter, messageMatcher } from '../history/message-filter.js
 import { MailHistory } from '../history/reader.js';
 import type { WaitingEntry } from '../history/timeline.js';
 import { headerOf } from '../message/message-head.js';
+import { queueIdOf } from '../message/queue-uuid.js';
 import { MESSAGE_QUEUE } from '../queue-layout.js';
 import { BodyStore, PartMissingError } from './bodies.js';
 import { type CountedDomains, QueueCensus } from './census.js';
@@ -267,7 +268,7 @@ export class QueueControl {
     const endPausesOf = await this.#beginEndingPauses(what, login);
     const changed: boolean[] = [];
     for (let at = 0; at < ids.length; at += IDS_PER_PAGE) {
-      const page = ids.slice(at, at + IDS_PER_PAGE);
+      const page = ids.slice(at, at + IDS_PER_PAGE).map(queueIdOf);
       await endPausesOf(page);
       changed.push(...(await this.#applyChange(what, page, 'id', onRefused)));
     }
@@ -505,7 +506,7 @@ export class QueueControl {
     const { admin } = this.#jobs;
     if (ids !== undefined) {
       for (let at = 0; at < ids.length; at += IDS_PER_PAGE)
-        yield await admin.outlines(ids.slice(at, at + IDS_PER_PAGE));
+        yield await admin.outlines(ids.slice(at, at + IDS_PER_PAGE).map(queueIdOf));
       return;
     }
     // HSCAN can repeat a message while the queue shrinks.
@@ -517,7 +518,8 @@ export class QueueControl {
     }
   }
 
-  async #find(id: string): Promise<FoundMessage | null> {
+  async #find(given: string): Promise<FoundMessage | null> {
+    const id = queueIdOf(given);
     const job = await this.#jobs.admin.get(id);
     const content = job?.payload as MailPayload | null;
     if (job === null) return null;

@@ -21,7 +21,7 @@ import type { ReceivedMessage } from '../message/envelope.js';
 import { MESSAGE_QUEUE } from '../queue-layout.js';
 import { AvoidedGroups } from './avoided-groups.js';
 import { BodyStore, jobIdOf, type LargeBody } from './bodies.js';
-import { acceptedEvents, filterEvents } from './entry-events.js';
+import { acceptedEvents, filterEvents, skippedEvents } from './entry-events.js';
 import { FigureRecorder } from './figure-recorder.js';
 import { GroupHints } from './group-hints.js';
 import { IdempotencyKeys, type KeyClaim } from './idempotency-keys.js';
@@ -267,8 +267,8 @@ export class MailQueue {
     body: Buffer | number,
     { once, claim, isHeld = false, storing }: CommitOptions = {},
   ): Promise<string> {
-    // Only the first event needs the subject, and every deferral rewrites the stored facts.
-    const { subject: _subject, ...stored } = facts;
+    // Only the first events need these, and every deferral rewrites the stored facts.
+    const { subject: _subject, skipped: _skipped, ...stored } = facts;
     const pool = this.#settings.poolOf?.(facts.user, facts.envelope.from);
     const poolSharedAt = this.#settings.poolsSharedAt?.();
     const marked = this.#markRecorded(pool ? { ...stored, pool, poolSharedAt } : stored);
@@ -279,6 +279,7 @@ export class MailQueue {
       const events = [
         ...acceptedEvents(job.id, own),
         ...(isHeld ? filterEvents('held', job.id, own) : []),
+        ...(at === 0 ? skippedEvents(id, facts) : []),
       ];
       return this.#withEvents({ ...job, ...key, held: isHeld }, events);
     });

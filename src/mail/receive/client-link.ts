@@ -33,6 +33,10 @@ export interface ClientLink {
   readonly envelope: SMTPServerEnvelope;
   /** One more than the number of DATA commands that this connection has completed. */
   readonly transactionNumber: number;
+  /** A suppressed recipient is accepted and left out, because the client cannot be told. */
+  readonly skipsSuppressed?: boolean;
+  /** The client's labels for the events of its message. */
+  readonly tags?: Readonly<Record<string, string>> | undefined;
   /** The addresses of the RCPT commands that have arrived directly behind the current command. */
   pipelinedRecipients(): Iterable<string>;
 }

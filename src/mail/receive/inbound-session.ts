@@ -8,7 +8,7 @@ import { AssertionError, assert } from '../../base/assert.js';
 import { reasonOf } from '../../base/errors.js';
 import { passwordDigest } from '../lists/login-record.js';
 import type { LoginProof } from '../lists/merged-logins.js';
-import { acceptedEvents, filterEvents } from '../queue/entry-events.js';
+import { acceptedEvents, filterEvents, skippedEvents } from '../queue/entry-events.js';
 import type { SubmissionKey } from '../queue/idempotency-keys.js';
 import { isSubmission } from '../settings/ports.js';
 import { SmtpReply } from '../smtp-reply.js';
@@ -301,12 +301,18 @@ export class InboundSession implements TransactionOwner {
     capacity.noteAccepted(facts.user, facts.sizeBytes);
     if (this.#listing !== null) this.#listing.state.accepted += 1;
     if (isDropped) {
-      logDropped(log, id, facts);
-      await history.write([...acceptedEvents(id, facts), ...filterEvents('discarded', id, facts)]);
+      if (facts.envelope.to.length > 0) logDropped(log, id, facts);
+      await history.write([
+        ...acceptedEvents(id, facts),
+        ...filterEvents('discarded', id, facts),
+        ...skippedEvents(id, facts),
+      ]);
     } else {
       logAccepted(log, id, facts, this.link.name);
     }
     if (isHeld) logHeld(log, id, facts);
+    for (const [to, reply] of facts.skipped ?? [])
+      log.info('Recipient discarded', { id, to, reply });
   }
 
   /** The client has disconnected. A pending command still resolves. */

@@ -105,7 +105,7 @@ export function isTooSlow(ms: number, bytes: number, isCrowded: boolean): boolea
 export interface AcceptedMessage {
   readonly id: string;
   readonly facts: MessageFacts;
-  /** The content filter discarded the message. */
+  /** The content filter discarded the message, or all its recipients were skipped. */
   readonly isDropped: boolean;
   /** The content filter quarantined the message. */
   readonly isHeld: boolean;
@@ -220,7 +220,9 @@ class MessageWriter {
 
   /** Call after endData(). */
   async finish(): Promise<AcceptedMessage> {
-    const rest = await this.#runFilter(this.#rest);
+    const hasRecipients = this.#origin.envelope.to.length > 0;
+    if (!hasRecipients) await this.abandon();
+    const rest = hasRecipients ? await this.#runFilter(this.#rest) : null;
     const received = { ...this.#metadata(), ...this.#identifyingFields() };
     const { queue, idempotencyKeysMax: keysMax } = this.#options;
     const claim = this.#key && { ...this.#key, keysMax };
@@ -373,7 +375,8 @@ class MessageWriter {
   }
 
   #metadata(): MessageFacts {
-    const { node, clientIp, helo, user, isOwn, givenSender, returnPath } = this.#origin;
+    const { node, clientIp, helo, user, isOwn, givenSender, returnPath, tags, skipped } =
+      this.#origin;
     // Many clients omit BODY=8BITMIME, and without it the next hop may strip the high bit.
     const eightBit = this.#origin.envelope.eightBit || !this.#isAscii;
     const envelope = { ...this.#origin.envelope, eightBit };
@@ -385,6 +388,8 @@ class MessageWriter {
       ...(sender === null && returnPath && { rewrittenFrom: returnPath, hasReturnPath: true }),
       ...(sender !== null && { rewrittenFrom: sender.address }),
       ...(sender?.isCatchAll && { hasCatchAllSender: true }),
+      ...(tags && { tags }),
+      ...(skipped && { skipped }),
       sizeBytes: this.#sizeBytes,
       isAscii: this.#isAscii,
       receivedAt: this.#receivedAt,

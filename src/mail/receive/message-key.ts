@@ -3,23 +3,25 @@
 import { ContentDigest } from '../message/content-digest.js';
 import type { ReceivedMessage } from '../message/envelope.js';
 import type { HeaderEditor, HeaderFacts } from '../message/header-editor.js';
-import { KEY_FIELD } from '../message/message-head.js';
+import { KEY_FIELDS } from '../message/message-head.js';
 import { KEY_LENGTH_MAX, type SubmissionKey } from '../queue/idempotency-keys.js';
 import { SmtpReply } from '../smtp-reply.js';
 
 export interface MessageKey {
   /** Takes the next bytes of the body. */
   add(text: Buffer): void;
-  end(message: Pick<ReceivedMessage, 'user' | 'envelope'>): SubmissionKey;
+  end(message: Pick<ReceivedMessage, 'user' | 'envelope' | 'skipped'>): SubmissionKey;
 }
 
 /** Call at the end of the header. Null without a key. Throws SmtpReply for an invalid one. */
 export function messageKeyIn(header: HeaderEditor, { from }: HeaderFacts): MessageKey | null {
-  const key = header.fieldValue(KEY_FIELD);
-  if (key === null) return null;
+  const field = KEY_FIELDS.find((name) => header.fieldValue(name) !== null);
+  if (field === undefined) return null;
+  const key = header.fieldValue(field)!;
   if (key === '' || key.length > KEY_LENGTH_MAX) {
     const expected = `1 to ${KEY_LENGTH_MAX} characters`;
-    throw new SmtpReply(554, `5.6.0 X-Helios-Idempotency-Key must have ${expected}`);
+    const name = field.replace(/\b\w/g, (letter) => letter.toUpperCase());
+    throw new SmtpReply(554, `5.6.0 ${name} must have ${expected}`);
   }
   const digest = new ContentDigest({
     from,
@@ -28,6 +30,10 @@ export function messageKeyIn(header: HeaderEditor, { from }: HeaderFacts): Messa
   });
   return {
     add: (text) => digest.add(text),
-    end: ({ user, envelope }) => ({ user, key, content: digest.end(), recipients: envelope.to }),
+    end({ user, envelope, skipped }) {
+      // A retry is still a repeat after a suppression has ended.
+      const recipients = [...envelope.to, ...(skipped?.keys() ?? [])];
+      return { user, key, content: digest.end(), recipients };
+    },
   };
 }

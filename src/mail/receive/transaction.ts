@@ -10,7 +10,7 @@ import { localDomainsOf, qualified } from '../address/table-lookup.js';
 import { dsnRequestOf } from '../message/dsn.js';
 import { KeyRefusalError, type SubmissionKey } from '../queue/idempotency-keys.js';
 import type { MailConfig } from '../settings/settings.js';
-import { SmtpReply } from '../smtp-reply.js';
+import { SmtpReply, SuppressedReply } from '../smtp-reply.js';
 import type { ClientIdentity, GivenRecipient } from './admission.js';
 import { AliasedEnvelope } from './aliased-envelope.js';
 import { TransactionCharges } from './charges.js';
@@ -55,6 +55,8 @@ export class InboundTransaction {
   #earlyChecks: EarlyCheck[] = [];
   /** Null unless a recipient is in a return domain. */
   #report: IncomingReport | null = null;
+  /** The reason for each suppressed recipient that was accepted. */
+  #skipped: Map<string, string> | undefined;
 
   constructor(reception: Reception, session: TransactionOwner) {
     this.#reception = reception;
@@ -131,6 +133,12 @@ export class InboundTransaction {
             () => capacity.refuseRecipient(this.#identity.user, from, targets?.[0] ?? full),
             early,
           );
+    if (refusal instanceof SuppressedReply && this.#session.link.skipsSuppressed) {
+      address.address = full;
+      this.#skipped ??= new Map();
+      this.#skipped.set(full, refusal.message);
+      return null;
+    }
     // A report is read even if it cannot be forwarded, as when the sender has no mailbox.
     if (refusal !== null && !(isReport && refusal.responseCode >= 500)) return refusal;
     // The one reply to the data could not refuse the return address and accept this recipient.
@@ -281,7 +289,7 @@ export class InboundTransaction {
         from,
         to: expanded.rcptTo
           .map((one) => one.address)
-          .filter((to) => this.#report?.isForwardedTo(to) ?? true),
+          .filter((to) => !this.#skipped?.has(to) && (this.#report?.isForwardedTo(to) ?? true)),
         eightBit: expanded.bodyType === '8bitmime',
         smtpUtf8: expanded.smtpUtf8 === true,
         dsn: dsnRequestOf(expanded),
@@ -292,6 +300,8 @@ export class InboundTransaction {
       clientName: link.name,
       helo: link.helo,
       user,
+      tags: link.tags,
+      skipped: this.#skipped,
       // A program's own onMailFrom may have replaced the sender since.
       givenSender: this.#qualify(this.#givenSender) === from ? this.#givenSender : from,
       protocol: link.protocol,

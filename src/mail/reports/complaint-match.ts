@@ -86,6 +86,7 @@ function complaintEvent(
     messageId,
     user,
     envid,
+    tags: delivery.tags,
     server,
     tls,
     feedbackType,

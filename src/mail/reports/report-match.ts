@@ -157,7 +157,7 @@ function lateEvent(
   { status, diagnostic, finalAddress, originalAddress }: ReportedRecipient,
   refusal: RecipientFailure,
 ): MailEventData {
-  const { queueId, entryId, from, to, originalTo, messageId, user, envid } = delivery;
+  const { queueId, entryId, from, to, originalTo, messageId, user, envid, tags } = delivery;
   const failedAddress = finalAddress || originalAddress;
   // A report does not say at which step the message was refused.
   const stage = CONTENT_WORDS.test(diagnostic) ? 'message' : 'rcpt';
@@ -173,6 +173,7 @@ function lateEvent(
     messageId,
     user,
     envid,
+    tags,
     server: reportingServer,
     status: status || '5.0.0',
     reply: diagnostic,

@@ -44,7 +44,7 @@ export const LOGIN_SUBCOMMANDS: readonly Subcommand[] = [
     options: [NAMESPACE],
     run: listLogins,
   },
-  change('add', 'add a login, and print its password once', add, {
+  change('add', 'add a login, and print its password and API key once', add, {
     flags: '--senders <list>',
     help: 'allowed sender addresses and domains, or "any" (required)',
   }),
@@ -122,7 +122,7 @@ async function add({ access, name, given }: LoginCall): Promise<Answer> {
   }
   const data = await addLogin(access, name, [String(given.senders)]);
   const line = `Added the login ${name}. Its password is shown only once:`;
-  return { lines: [line, data.password], data };
+  return passwordAnswer(line, name, data);
 }
 
 async function senders({ access, name, rest }: LoginCall): Promise<Answer> {
@@ -132,10 +132,17 @@ async function senders({ access, name, rest }: LoginCall): Promise<Answer> {
 
 async function rotate({ access, name, given }: LoginCall): Promise<Answer> {
   const data = await rotatePassword(access, name, given.overlap as number | undefined);
-  const { password, overlapUntil } = data;
+  const { overlapUntil } = data;
   const old = overlapUntil === null ? 'is revoked' : `works until ${timeText(overlapUntil)}`;
   const line = `The old password of ${name} ${old}. The new one is shown only once:`;
-  return { lines: [line, password], data };
+  return passwordAnswer(line, name, data);
+}
+
+/** Scripts find the password by its line. An HTTP header carries only ASCII. */
+function passwordAnswer(heading: string, name: string, data: { password: string }): Answer {
+  const apiKey = `${encodeURI(name)}:${data.password}`;
+  const lines = [heading, data.password, `Key for the sending API: ${apiKey}`];
+  return { lines, data: { ...data, apiKey } };
 }
 
 async function disable({ access, name, given }: LoginCall): Promise<Answer> {

@@ -19,6 +19,7 @@ import { systemClock } from '../../../platform/time/clock.js';
 import { pause } from '../../../platform/time/deadline.js';
 import { parseQueueAddressFilter } from '../../history/message-filter.js';
 import { describeReach } from '../../history/reader.js';
+import { queueIdOf } from '../../message/queue-uuid.js';
 import { AGES_MINUTES } from '../../queue/domain-ages.js';
 import type { MailDetails, MailEntry, MailList } from '../../queue/mail-entry.js';
 import {
@@ -262,7 +263,10 @@ async function showMessage({ session, args: [id = ''], given }: CliCall): Promis
     };
   }
   if (history !== null)
-    return { lines: [...envelopeLines(history), ...timeline], data: { id, history } };
+    return {
+      lines: [...envelopeLines(history), ...timeline],
+      data: { id: queueIdOf(id), history },
+    };
   const reach = await control.history.oldestAt().then(describeReach, nullIfDenied);
   throw new CliError([notInQueueError(id).message, reach].filter(Boolean).join('; '));
 }
@@ -312,7 +316,7 @@ async function changeByIds(
   const states = await Promise.all(others.map(async (id) => (await control.show(id))?.state));
   const why = others.flatMap((id, at) => {
     if (what !== 'resend') return `${id} is ${states[at] ?? 'not in the queue'}`;
-    return refused.some((one) => one.id === id) ? [] : `${id} has no kept copy`;
+    return refused.some((one) => one.id === queueIdOf(id)) ? [] : `${id} has no kept copy`;
   });
   const lines = [...refused.map(describeRefusal), ...why, changedText(count, what)];
   throw new CliError(lines.join('\n'));
