@@ -64,15 +64,22 @@ export function attachmentOf(given: GivenAttachment): MailAttachment | null {
 /** Null unless the string is one line of base64, or is wrapped as encoders wrap it. */
 function fromBase64(string: Buffer, mayBeText: boolean): Buffer | null {
   const text = string.toString('latin1');
-  const width = text.search(/[\r\n]|$/);
-  const fullLines = BASE64_LINE_LENGTHS.includes(width) ? `(?:\\S{${width}}\\r?\\n)*` : '';
-  const lastLine = fullLines === '' ? '\\S*' : `\\S{0,${width}}`;
-  if (!new RegExp(`^${fullLines}${lastLine}(?:\\r?\\n)?$`).test(text)) return null;
+  if (!isWrappedLikeBase64(text)) return null;
   const strict = decodeBase64(text, 'strict');
   if (strict !== null) return strict;
   // Without the rules for padding, most single words would pass as base64.
   const loose = decodeBase64(text, 'loose');
   return loose === null || (mayBeText && !isUtf8(loose)) ? null : loose;
+}
+
+function isWrappedLikeBase64(text: string): boolean {
+  let width: number | undefined;
+  for (const { 0: line, 1: digits = '', index } of text.matchAll(/(\S*)(?:\r?\n|$)/gy)) {
+    width ??= digits.length;
+    if (index + line.length === text.length) return digits.length <= width;
+    if (digits.length !== width || !BASE64_LINE_LENGTHS.includes(width)) return false;
+  }
+  return false;
 }
 
 function decodeBase64(text: string, lastChunkHandling: 'strict' | 'loose'): Buffer | null {

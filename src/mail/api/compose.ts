@@ -22,8 +22,8 @@ const BYTES_PER_LINE = 57;
 const SLICE_BYTES = 1_024 * BYTES_PER_LINE;
 /** Quoted-printable is encoded in one piece, so a longer text goes as base64. */
 const READABLE_BYTES_MAX = 512 * 1_024;
-/** Bytes per character. Other scripts are shorter in base64. */
-const ASCII_GROWTH_MAX = 1.25;
+/** Text that quoted-printable would lengthen more, such as other scripts, goes as base64. */
+const READABLE_GROWTH_MAX = 1.75;
 
 /** Intake adds Date and Message-ID, unless the request has them. */
 export function composeMessage(email: Email, entropy: Entropy): MessageData {
@@ -76,14 +76,13 @@ function multipart(subtype: string, unique: string, parts: readonly MimePart[]):
 function textPart(subtype: string, text: Buffer): MimePart {
   function* pieces(): Generator<string | Buffer> {
     const content = withCrLf(text);
-    const isReadable =
-      content.length <= READABLE_BYTES_MAX &&
-      content.length <= ASCII_GROWTH_MAX * content.toString().length;
+    const readable = content.length <= READABLE_BYTES_MAX ? quotedPrintable.encode(content) : null;
+    const isReadable = readable !== null && readable.length <= READABLE_GROWTH_MAX * content.length;
     yield `Content-Type: text/${subtype}; charset=utf-8\r\n`;
     yield `Content-Transfer-Encoding: ${isReadable ? 'quoted-printable' : 'base64'}\r\n\r\n`;
     if (!isReadable) return yield* slicesOf(content, 'base64');
     const wrapped = (line: string): string => quotedPrintable.wrap(line, LINE_LENGTH);
-    yield quotedPrintable.encode(content).replace(/^.{77,}/gm, wrapped);
+    yield readable.replace(/^.{77,}/gm, wrapped);
   }
   return { pieces: pieces(), isEightBit: false };
 }

@@ -5,21 +5,23 @@ import { z } from 'zod';
 import { fieldProblems, PLAIN_MESSAGES } from '../../base/text/field-problems.js';
 import { attachmentOf } from './attachment.js';
 import { SendingError } from './errors.js';
-import { callerField, decoded, hasControls, parseMailbox } from './header-fields.js';
-import { LongText } from './request-body.js';
+import { callerField, decoded, hasControls, isStructured, parseMailbox } from './header-fields.js';
+import { RawText } from './request-body.js';
 
 const LINE_LENGTH_MAX = 4_000;
+/** Twice what file systems allow. */
+const FILENAME_LENGTH_MAX = 512;
 /** For header fields, attachments, tags and the fields of any object. */
 const ITEMS_MAX = 100;
-/** Every event of every recipient repeats the tags. */
-const TAGS_LENGTH_MAX = 4_000;
+/** Each recipient's events repeat the tags, so their length counts once for each. */
+const TAGS_LENGTH_MAX = 200_000;
 const ADDRESS_FIELDS = ['to', 'cc', 'bcc', 'reply_to'];
 const FIELD_NAME = /^[!-9;-~]{1,200}$/;
 /** Other fields of the request determine these. */
 const COMPOSED_FIELD =
   /^(?:from|to|cc|bcc|subject|mime-version|content-(?:type|transfer-encoding))$/i;
 const CONTENT_TYPE = /^[\w.+-]{1,127}\/[\w.+-]{1,127}\s*(?:;[ -~]{0,700})?$/;
-const MAY_BE_EMPTY = new Set(['subject', 'text', 'html', 'content', 'value']);
+const MAY_BE_EMPTY = new Set(['subject', 'value']);
 const NOT_SUPPORTED = 'is not supported';
 const UNWRITABLE = 'expected ASCII outside names, in words that fit into a line of 998 characters';
 
@@ -28,7 +30,7 @@ const unsupported = z.unknown().refine(() => false, NOT_SUPPORTED);
 const line = z
   .string({
     error: ({ input }) =>
-      input instanceof LongText ? `expected at most ${LINE_LENGTH_MAX} characters` : undefined,
+      input instanceof RawText ? `expected at most ${LINE_LENGTH_MAX} characters` : undefined,
   })
   .max(LINE_LENGTH_MAX, { abort: true })
   .trim()
@@ -48,13 +50,7 @@ const mailboxes = z.preprocess(
   z.array(mailbox),
 );
 
-/** A string of any length, in UTF-8. */
-const text = z.unknown().transform((value, context) => {
-  if (value instanceof LongText) return value.bytes;
-  if (typeof value === 'string') return Buffer.from(value);
-  context.addIssue('expected text');
-  return z.NEVER;
-});
+const text = z.instanceof(RawText, { error: 'expected text' }).transform(({ bytes }) => bytes);
 
 /** Some of Resend's libraries send a list of bytes, or the JSON of a Buffer. */
 const bytes = z.union([
@@ -73,6 +69,7 @@ const content = z.union(
 /** Mail programs decode a file name again, however it is written. */
 const filename = line
   .transform(decoded)
+  .pipe(z.string().max(FILENAME_LENGTH_MAX))
   .refine((name) => decoded(name) === name, 'must not be encoded twice');
 
 const contentId = line.regex(/^[!-~]{1,200}$/, 'expected ASCII without spaces').optional();
@@ -92,12 +89,19 @@ const attachment = fieldsOf({
   return z.NEVER;
 });
 
-const headers = counted(z.record(z.string(), line)).superRefine((fields, context) => {
+/** A header field may have the name of a text. */
+const fieldValue = z.preprocess(
+  (value) =>
+    value instanceof RawText ? value.bytes.toString('utf8', 0, 4 * LINE_LENGTH_MAX) : value,
+  line,
+);
+
+const headers = counted(z.record(z.string(), fieldValue)).superRefine((fields, context) => {
   for (const [name, value] of Object.entries(fields)) {
     const refuse = (message: string) => context.addIssue({ code: 'custom', path: [name], message });
     if (!FIELD_NAME.test(name)) refuse('is not the name of a header field');
     else if (COMPOSED_FIELD.test(name)) refuse('is set from the other fields of the request');
-    else if (callerField(name, value) === null) refuse(UNWRITABLE);
+    else if (isStructured(name) && callerField(name, value) === null) refuse(UNWRITABLE);
   }
 });
 
@@ -109,8 +113,6 @@ const tags = counted(z.array(fieldsOf({ name: tagText, value: tagText }))).trans
   (list, context) => {
     const pairs = list.map(({ name, value }) => [name, value] as const);
     if (new Map(pairs).size < pairs.length) context.addIssue('expected each name only once');
-    if (pairs.flat().join('').length > TAGS_LENGTH_MAX)
-      context.addIssue(`expected at most ${TAGS_LENGTH_MAX} characters in all names and values`);
     return Object.fromEntries(pairs);
   },
 );
@@ -168,6 +170,10 @@ export function parseEmail(value: unknown, maxRecipients: number): Email | Sendi
   }
   const { data, error } = email.safeParse(value, PLAIN_MESSAGES);
   if (error !== undefined) return new SendingError(422, fieldProblems(error), errorNameOf(error));
+  const { to, cc, bcc, tags = {} } = data;
+  const room = Math.floor(TAGS_LENGTH_MAX / (to.length + cc.length + bcc.length));
+  if (JSON.stringify(tags).length > room)
+    return new SendingError(422, `tags: expected at most ${room} characters for these recipients`);
   if (data.text !== undefined || data.html !== undefined) return data;
   return new SendingError(422, 'expected html or text', 'missing_required_field');
 }

@@ -1,10 +1,11 @@
 // Writes a caller's values as header fields. RFC 2047 allows encoded words only in unstructured
 // text and in phrases, so a structured field with other text outside ASCII cannot be written.
 
-import { encodeWord, quoteString } from 'nodemailer/lib/mime-funcs';
+import { quoteString } from 'nodemailer/lib/mime-funcs';
 import MimeNode from 'nodemailer/lib/mime-node';
 import { decodeWords } from 'postal-mime';
 import { parseAddress } from '../address/mailbox.js';
+import { characterStart } from '../message/line-folder.js';
 
 export interface NamedAddress {
   /** Decoded. */
@@ -15,7 +16,8 @@ export interface NamedAddress {
 }
 
 const LINE_LENGTH_MAX = 998;
-const ENCODED_WORD_LENGTH = 52;
+/** With the name of a usual field, an encoded word of this many bytes fills a line. */
+const ENCODED_BYTES_MAX = 39;
 /** Fits into a line even if every character needs a backslash. */
 const PLAIN_PHRASE_MAX = 400;
 /** As many words as fit into a line, or one longer word. */
@@ -73,12 +75,17 @@ export function textField(name: string, text: string): string {
   return field ?? folded(name, encoded(text));
 }
 
-/** A field of the request's `headers`. Null if it cannot be written. */
+export function isStructured(name: string): boolean {
+  return [ADDRESS_FIELD, ID_FIELD, DATE_FIELD, OTHER_STRUCTURED_FIELD].some((kind) =>
+    kind.test(name),
+  );
+}
+
+/** A field of the request's `headers`. Null for a structured field that cannot be written. */
 export function callerField(name: string, value: string): string | null {
-  const kinds = [ADDRESS_FIELD, ID_FIELD, DATE_FIELD, OTHER_STRUCTURED_FIELD];
   const asGiven = PRINTABLE.test(value) ? foldedIfFits(name, completed(name, value)) : null;
   if (asGiven !== null) return asGiven;
-  if (!kinds.some((kind) => kind.test(name))) return textField(name, decoded(value));
+  if (!isStructured(name)) return textField(name, decoded(value));
   const text = withEncodedPhrases(name, value);
   return text !== null && PRINTABLE.test(text) ? foldedIfFits(name, text) : null;
 }
@@ -115,9 +122,15 @@ function isLiteral(text: string): boolean {
   return PRINTABLE.test(text) && !text.includes('=?');
 }
 
+/** Nodemailer's encoder would take seconds for the header fields of a large batch. */
 function encoded(text: string): string {
-  const isMostlyAscii = Buffer.byteLength(text) < 1.5 * text.length;
-  return encodeWord(text, isMostlyAscii ? 'Q' : 'B', ENCODED_WORD_LENGTH);
+  const bytes = Buffer.from(text);
+  const words: string[] = [];
+  for (let from = 0, end = 0; from < bytes.length; from = end) {
+    end = characterStart(bytes, from, from + ENCODED_BYTES_MAX);
+    words.push(`=?UTF-8?B?${bytes.toString('base64', from, end)}?=`);
+  }
+  return words.join(' ');
 }
 
 /** The first word stays beside the name, because some readers would keep the space of a fold. */

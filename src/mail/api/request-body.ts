@@ -6,8 +6,8 @@ import { isUtf8 } from 'node:buffer';
 import { JSON_VALUES_MAX } from '../../service/json-limit.js';
 import { SendingError } from './errors.js';
 
-/** Stands for a string that is too long for any field but a text or an attachment. */
-export class LongText {
+/** Stands for the string of a text or an attachment, and for any that is too long for a header. */
+export class RawText {
   /** UTF-8. */
   readonly bytes: Buffer;
 
@@ -30,15 +30,18 @@ const OBJECT_END = 0x7d;
 const WHITE_SPACE = new Set(Buffer.from(' \t\r\n'));
 const LITERAL = /^[\w.+-]*/;
 const LITERAL_BYTES_MAX = 32;
+const TEXT_FIELDS = ['text', 'html', 'content'];
 /** The second is that of a Buffer's JSON. */
 const BYTE_FIELDS = ['content', 'data'];
 /** More than a header field takes, even if all its characters are escaped. */
 const SLICE_BYTES = 32 * 1_024;
+/** All other strings take several times their size until they are in a header. */
+const FIELD_BYTES_MAX = 4 * 2 ** 20;
 const NAME_LENGTH_MAX = 500;
 const DEPTH_MAX = 20;
 
 /**
- * Like JSON.parse(), but a long string becomes a LongText, and an attachment's list of bytes a
+ * Like JSON.parse(), but some strings become a RawText, and an attachment's list of bytes a
  * Buffer. Overwrites `body`. Throws a SendingError.
  */
 export function parseRequestBody(body: Buffer): unknown {
@@ -50,6 +53,7 @@ class BodyParser {
   readonly #body: Buffer;
   #at = 0;
   #valueCount = 0;
+  #fieldBytes = 0;
 
   constructor(body: Buffer) {
     this.#body = body;
@@ -61,13 +65,17 @@ class BodyParser {
     return value;
   }
 
-  #value(depth: number): unknown {
+  #value(depth: number, isText = false): unknown {
     this.#valueCount += 1;
     if (this.#valueCount > JSON_VALUES_MAX || depth > DEPTH_MAX) {
       const expected = `at most ${JSON_VALUES_MAX}, in ${DEPTH_MAX} levels`;
       throw new SendingError(413, `the body has too many JSON values; expected ${expected}`);
     }
-    if (this.#take(QUOTE)) return this.#string();
+    if (this.#fieldBytes > FIELD_BYTES_MAX) {
+      const what = 'addresses, subjects, header fields, file names and tags';
+      throw new SendingError(413, `expected at most ${FIELD_BYTES_MAX} bytes in all ${what}`);
+    }
+    if (this.#take(QUOTE)) return this.#string(isText);
     if (this.#take(LIST_START)) return this.#items(LIST_END, () => this.#value(depth + 1));
     if (this.#take(OBJECT_START))
       return Object.fromEntries(this.#items(OBJECT_END, () => this.#field(depth + 1)));
@@ -87,14 +95,14 @@ class BodyParser {
   }
 
   #field(depth: number): [name: string, value: unknown] {
-    const name = this.#take(QUOTE) ? this.#string() : null;
+    const name = this.#take(QUOTE) ? this.#string(false) : null;
     if (name === null || !this.#take(COLON)) throw this.#syntaxError();
     if (typeof name !== 'string' || name.length > NAME_LENGTH_MAX)
       throw new SendingError(422, `expected at most ${NAME_LENGTH_MAX} characters in a field name`);
     const start = this.#at;
     const bytes = BYTE_FIELDS.includes(name) && this.#take(LIST_START) ? this.#bytes() : null;
     if (bytes === null) this.#at = start;
-    return [name, bytes ?? this.#value(depth)];
+    return [name, bytes ?? this.#value(depth, TEXT_FIELDS.includes(name))];
   }
 
   /** The rest of a list. Null unless it has only bytes. */
@@ -110,14 +118,15 @@ class BodyParser {
       const start = this.#at;
       let byte = 0;
       for (; isDigit(body[this.#at]); this.#at += 1) byte = 10 * byte + body[this.#at]! - ZERO;
-      if (this.#at === start || byte > 255) return null;
+      const hasLeadingZero = body[start] === ZERO && this.#at > start + 1;
+      if (this.#at === start || hasLeadingZero || byte > 255) return null;
       bytes[length] = byte;
     }
     return bytes.subarray(0, length);
   }
 
   /** The rest of a string. No escape is shorter than its character, so it is decoded in place. */
-  #string(): string | LongText {
+  #string(isText: boolean): string | RawText {
     const body = this.#body;
     const start = this.#at;
     for (let end = start; ;) {
@@ -127,9 +136,12 @@ class BodyParser {
       const text = this.#scalar(`"${body.toString('utf8', from, this.#at)}"`) as string;
       const isLast = body[this.#at] === QUOTE;
       if (isLast) this.#at += 1;
-      if (isLast && from === start) return text;
+      if (isLast && from === start && !isText) {
+        this.#fieldBytes += Buffer.byteLength(text);
+        return text;
+      }
       end += body.write(text, end);
-      if (isLast) return new LongText(body.subarray(start, end));
+      if (isLast) return new RawText(body.subarray(start, end));
     }
   }
 

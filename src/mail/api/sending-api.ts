@@ -105,8 +105,8 @@ export class SendingApi {
   }
 
   async #send(request: ApiRequest, session: InboundSession): Promise<HttpResponse> {
-    const { value, key } = await this.#read(request, session);
-    const submission = { messages: [value], isStrict: true, key };
+    const { value, key, bytes } = await this.#read(request, session);
+    const submission = { messages: [value], isStrict: true, key, bytes };
     const [id] = await submitMessages(this.#reception.options, session, submission);
     if (id instanceof SendingError) throw id;
     return json(200, { id: uuidOf(id!) });
@@ -117,7 +117,7 @@ export class SendingApi {
     if (mode !== 'strict' && mode !== 'permissive') {
       throw new SendingError(422, 'x-batch-validation: expected strict or permissive');
     }
-    const { value: messages, key } = await this.#read(request, session);
+    const { value: messages, key, bytes } = await this.#read(request, session);
     if (!Array.isArray(messages) || messages.length === 0 || messages.length > BATCH_MAX) {
       throw new SendingError(422, `expected a list of 1 to ${BATCH_MAX} messages`);
     }
@@ -126,6 +126,7 @@ export class SendingApi {
       messages,
       isStrict,
       key,
+      bytes,
     });
     return batchResponse(results, isStrict);
   }
@@ -142,6 +143,7 @@ export class SendingApi {
     return {
       key: key === undefined ? null : { user, key, content: hash('sha256', body), recipients: [] },
       value: parseRequestBody(body),
+      bytes: body.length,
     };
   }
 

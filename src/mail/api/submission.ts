@@ -21,15 +21,19 @@ export interface SubmissionRequest {
   readonly isStrict: boolean;
   /** Its `content` covers the whole request. */
   readonly key: SubmissionKey | null;
+  /** The size of the body. */
+  readonly bytes: number;
 }
 
 /** The messages of one batch whose store calls overlap. */
 const CONCURRENCY = 25;
+/** Fewer large messages overlap, because each is in memory several times while it is stored. */
+const CONCURRENT_BYTES = 1_024 * 1_024;
 
 export async function submitMessages(
   { config, intake }: ReceptionOptions,
   login: InboundSession,
-  { messages, isStrict, key }: SubmissionRequest,
+  { messages, isStrict, key, bytes }: SubmissionRequest,
 ): Promise<SubmissionResult[]> {
   const keys = key === null ? [] : messages.map((_, index) => keyOfMessage(key, index));
   const earlierIds = await findEarlier(intake.queue.keys, keys);
@@ -55,7 +59,8 @@ export async function submitMessages(
         if (results[index] !== null) transactions.delete(index);
       }
     };
-    const workers = isPaced ? 1 : Math.min(CONCURRENCY, transactions.size);
+    const fitting = Math.ceil((CONCURRENT_BYTES * messages.length) / bytes);
+    const workers = isPaced ? 1 : Math.min(CONCURRENCY, fitting, transactions.size);
     await Promise.all(Array.from({ length: workers }, work));
   };
   await runStage((transaction) => transaction.open());

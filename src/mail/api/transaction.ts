@@ -1,5 +1,5 @@
 // One message of a request, as the commands of an SMTP transaction. Unlike SMTP, a response has no
-// room for a single recipient. A suppressed one is skipped, and any other refusal stops the message.
+// room for a single recipient. A suppressed one is skipped, and other refusals stop the message.
 
 import type { SMTPServerAddress } from 'smtp-server';
 import { isAscii } from '../address/domains.js';

@@ -63,7 +63,7 @@ function lastWhitespaceStart(bytes: Buffer, from: number, limit: number): number
 }
 
 /** Moves `limit` back to a UTF-8 character boundary. */
-function characterStart(bytes: Buffer, from: number, limit: number): number {
+export function characterStart(bytes: Buffer, from: number, limit: number): number {
   for (let at = limit; at > from && at > limit - 4; at -= 1) {
     if ((bytes[at]! & 0xc0) !== 0x80) return at;
   }

@@ -34,6 +34,7 @@ import { publish } from './publish.js';
 import { refusals } from './refusals.js';
 import { relay } from './relay.js';
 import { roundTrips } from './round-trips.js';
+import { apiRequests, apiShapes } from './sending-api.js';
 import { shapes } from './shapes.js';
 import { streams } from './streams.js';
 import { submission } from './submission.js';
@@ -78,6 +79,17 @@ const BENCHMARKS: Readonly<Record<string, Benchmark>> = {
     about: 'a connection for each message',
     run: submission,
     baseline: 'Postfix',
+  },
+  'api-requests': {
+    about: "a mail node's CPU time for a request",
+    run: apiRequests,
+    baseline: 'previous',
+  },
+  'api-shapes': {
+    about: 'what one request of up to 25 MB costs a mail node',
+    run: apiShapes,
+    baseline: 'budget',
+    rounds: 1,
   },
   lists: {
     about: 'cost of the shared logins, domains and suppressions',

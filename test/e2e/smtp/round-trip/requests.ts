@@ -33,20 +33,46 @@ export const EXTENSIONS = [...readFileSync(TYPE_TABLE, 'utf8').matchAll(/^ +\['(
 );
 
 const WORDS = [
-  ...['Order', '1042', 'a', 'Café', 'Заказ', '山田', '🎉', "O'Neil", 'x_y', '100%', 'a@b.example'],
-  ...['"', '\\', ',', ';', ':', '(', ')', '<', '>', '=', '?', '.', '=20', '\u00a0', '\u2028'],
+  'Order',
+  '1042',
+  'a',
+  'Café',
+  'Заказ',
+  '山田',
+  '🎉',
+  "O'Neil",
+  'x_y',
+  '100%',
+  'a@b.example',
+  '"',
+  '\\',
+  ',',
+  ';',
+  ':',
+  '(',
+  ')',
+  '<',
+  '>',
+  '=',
+  '?',
+  '.',
+  '=20',
+  '\u00a0',
+  '\u2028',
 ];
 const GAPS = [' ', ' ', ' ', '', '  ', '\t'];
 const LOOKALIKES = ['=?utf-8?q?Zo=C3=AB?=', '=?utf-8?B?QQ==?=', '=?x?y?z?=', '=?utf-8?q?', '?='];
 const LINE_ENDS = ['\n', '\r\n', '\r', '\n\n', ' \n', '\n.\n', '\n--', '\nFrom ', '\r\r\n', '\0'];
 const TYPES = [
-  ...['application/pdf', 'image/png', 'text/plain', 'Text/CSV; header=present', 'text/calendar'],
-  ...[
-    'message/rfc822',
-    'message/delivery-status',
-    'multipart/x-zip',
-    'multipart/mixed; boundary=a',
-  ],
+  'application/pdf',
+  'image/png',
+  'text/plain',
+  'Text/CSV; header=present',
+  'text/calendar',
+  'message/rfc822',
+  'message/delivery-status',
+  'multipart/x-zip',
+  'multipart/mixed; boundary=a',
 ];
 
 export class DrawnRequest {
@@ -106,7 +132,8 @@ export class DrawnRequest {
       this.faults.push(path);
       return { given: chance.of(0.5) ? meant : this.#encoded(meant), meant };
     }
-    const meant = this.#phrase() + suffix;
+    const phrase = this.#phrase();
+    const meant = suffix === '' ? phrase : phrase.slice(0, 400).toWellFormed() + suffix;
     if (meant.length > 200 || chance.of(0.8)) return { given: meant, meant };
     if (suffix !== '' || chance.of(0.7)) return { given: this.#encoded(meant), meant };
     const literal = `${meant} ${chance.pick(LOOKALIKES)}`;
