@@ -2,6 +2,7 @@
 // accepts any login, sends the refusals that the test has ordered, and records what it accepts.
 
 import type { SendingApi } from '../../mail/api/sending-api.js';
+import { queueIdOf } from '../../mail/message/queue-uuid.js';
 import type * as Smtp from '../../mail/node/main.js';
 import type { ServerOptions } from '../../mail/receive/adapter/callbacks.js';
 import { json } from '../../service/response.js';
@@ -46,7 +47,7 @@ function apiForTests(answer: SendingApi['answer']): SendingApi['answer'] {
       name === 'authorization' ? authorization : request.header(name);
     const response = await answer({ ...request, header }, origin, onLogin);
     const result = JSON.parse(String(response.body)) as { id?: string; data?: { id: string }[] };
-    for (const { id } of result.data ?? [result]) if (id) files.addAccepted(id);
+    for (const { id } of result.data ?? [result]) if (id) files.addAccepted(queueIdOf(id));
     return response;
   };
 }

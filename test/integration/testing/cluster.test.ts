@@ -248,6 +248,17 @@ describe('three nodes with mail', () => {
     expect((await helios.mailbox.next()).subject).toBe('second');
   });
 
+  it('keep the order of a batch whose first message arrives last', async () => {
+    const { batch } = new Resend('re_any', { baseUrl: helios.mailApiUrl });
+    const mail = { from: 'shop@example.org', to: 'ann@example.net' };
+    await batch.send([
+      { ...mail, subject: 'large', text: 'x'.repeat(1_500_000) },
+      { ...mail, subject: 'small', text: 'x' },
+    ]);
+    const subjects = (await helios.mailbox.all()).map(({ subject }) => subject);
+    expect(subjects).toEqual(['large', 'small']);
+  });
+
   it('decode a message, and return it once for each recipient', async () => {
     const content = Buffer.from([0, 255, 128]);
     await send('Ann <ann@example.net>', {

@@ -84,7 +84,8 @@ const EXCEPTIONS: Readonly<Record<string, string>> = {
   'mail/shared-mail': 'mail/node',
   // These entry points wrap the bundled programs, and import only their types.
   'testing/cluster/store-node': 'programs/atlasd/program',
-  'testing/cluster/mail-node': 'mail/node/main mail/api/sending-api service/response',
+  'testing/cluster/mail-node':
+    'mail/node/main mail/api/sending-api mail/message/queue-uuid service/response',
   'programs/cli': 'cli deploy mail/cli',
   // Users' copies of the Dockerfile and the compose file name these two paths.
   'cli/health': 'programs/cluster/probe',
