@@ -119,16 +119,32 @@ it('sets the return path of a listed login, so that its complaints count', async
   expect(items).toMatchObject([{ address: 'ann@b.test', login: 'news' }]);
 });
 
-it('sets the return path of mail over HTTP without a setting', async () => {
+it('sets the return path of mail over HTTP without a setting, and tags its complaint', async () => {
   const node = await rig.node({ ...RETURNS, smtp: { api: { port: 0 } } });
   const { password } = await rig.smtp('logins add shop --senders example.org');
+  const tags = [{ name: 'order', value: '1042' }];
   await fetch(`http://127.0.0.1:${node.apiPort}/emails`, {
     method: 'POST',
     headers: { authorization: `Bearer shop:${password}` },
-    body: JSON.stringify({ from: 'app@example.org', to: 'ann@b.test', subject: 'Hi', text: 'Hi' }),
+    body: JSON.stringify({
+      from: 'app@example.org',
+      to: 'ann@b.test',
+      subject: 'Hi',
+      text: 'Hi',
+      tags,
+    }),
   });
-  const { from } = await eventually('the message arrives', () => rig.sink.received[0] ?? null);
+  const { from, text, queueId } = await eventually(
+    'the message arrives',
+    () => rig.sink.received[0] ?? null,
+  );
   expect(from).toBe('bounces@bounces.example.org');
+  await eventually('it has left', async () => (await node.service.queue.depth()).leased === 0);
+  const body = complaintText(text.split('\r\n\r\n')[0]!, ['Feedback-Type: abuse']);
+  expect(await sendOne(node.smtpPort, { from: '', to: [from], body })).toMatch(/^250/);
+  const { history } = JSON.parse((await rig.cli(`--json queue show ${queueId}`)).out);
+  const last = history.recipients[0].events.at(-1);
+  expect(last).toMatchObject({ type: 'complained', tags: { order: '1042' } });
 });
 
 it("sends its own bounce to the client's sender, not to the return path", async () => {

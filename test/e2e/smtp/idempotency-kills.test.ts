@@ -7,6 +7,7 @@ import { expect, it, onTestFinished } from 'vitest';
 import { connectStore } from '../../../src/client/connection/connect-store.js';
 import { decodeEvents } from '../../../src/mail/history/events.js';
 import { BEFORE_ALL, historyKeys, readAfter } from '../../../src/mail/history/streams.js';
+import { queueIdOf } from '../../../src/mail/message/queue-uuid.js';
 import { Cluster } from '../../harness/cluster.js';
 import { freePort } from '../../harness/ports.js';
 import { authUser } from '../../harness/smtp-user.js';
@@ -95,7 +96,7 @@ it('queues each of 10,000 messages once through kills and failovers', async () =
         await sleep(200);
         ids = await post(ports[next % ports.length]!, numbers);
       }
-      acknowledged.push(...ids.map((id, at) => `${id} ${addressOf(numbers[at]!)}`));
+      acknowledged.push(...ids.map((id, at) => `${queueIdOf(id)} ${addressOf(numbers[at]!)}`));
     }
   };
   const killLeader = async (): Promise<void> => {

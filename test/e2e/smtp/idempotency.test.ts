@@ -61,28 +61,31 @@ async function acceptedEvents(): Promise<number> {
   return entries.filter(([, fields]) => fields.join().includes('accepted')).length;
 }
 
-it('answers a retry that nodemailer composes again with the first ID, after delivery', async () => {
-  const nodes = [await start('n1'), await start('n2')];
-  const sendVia = async ({ smtpPort: port }: SmtpNode): Promise<string> => {
-    const auth = { user: 'shop', pass: 'secret' };
-    const { response } = await createTransport({ host: '127.0.0.1', port, auth }).sendMail({
-      from: 'shop@example.org',
-      to: 'ann@example.net',
-      text: 'Thank you',
-      html: '<p>Thank you</p>',
-      attachments: [{ filename: 'bill.pdf', content: Buffer.alloc(500) }],
-      headers: { 'X-Helios-Idempotency-Key': `order ${'7'.repeat(250)}` },
-    });
-    return response;
-  };
-  const first = await sendVia(nodes[0]!);
-  await sink.until(() => sink.received.length === 1);
-  expect(sink.received[0]!.text).not.toMatch(/Idempotency|7777/i);
-  expect(await sendVia(nodes[1]!)).toBe(first);
-  expect([await enqueuedJobs(), await acceptedEvents()]).toEqual([1, 1]);
-  const [record] = await redis.keys(`${QUEUE}once:*:*`);
-  expect(await redis.ttl(record!)).toBeGreaterThan(86_000);
-});
+it.each(['X-Helios-Idempotency-Key', 'Resend-Idempotency-Key'])(
+  'answers a retry with %s that nodemailer composes again, after delivery',
+  async (field) => {
+    const nodes = [await start('n1'), await start('n2')];
+    const sendVia = async ({ smtpPort: port }: SmtpNode): Promise<string> => {
+      const auth = { user: 'shop', pass: 'secret' };
+      const { response } = await createTransport({ host: '127.0.0.1', port, auth }).sendMail({
+        from: 'shop@example.org',
+        to: 'ann@example.net',
+        text: 'Thank you',
+        html: '<p>Thank you</p>',
+        attachments: [{ filename: 'bill.pdf', content: Buffer.alloc(500) }],
+        headers: { [field]: `order ${'7'.repeat(250)}` },
+      });
+      return response;
+    };
+    const first = await sendVia(nodes[0]!);
+    await sink.until(() => sink.received.length === 1);
+    expect(sink.received[0]!.text).not.toMatch(/Idempotency|7777/i);
+    expect(await sendVia(nodes[1]!)).toBe(first);
+    expect([await enqueuedJobs(), await acceptedEvents()]).toEqual([1, 1]);
+    const [record] = await redis.keys(`${QUEUE}once:*:*`);
+    expect(await redis.ttl(record!)).toBeGreaterThan(86_000);
+  },
+);
 
 it.each([
   ['a small message', 1, 1, 1],

@@ -8,6 +8,7 @@ import { promisify } from 'node:util';
 import PostalMime from 'postal-mime';
 import { type CreateEmailOptions, Resend } from 'resend';
 import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
+import { queueIdOf } from '../../../src/mail/message/queue-uuid.js';
 import type { SmtpNode } from '../../../src/mail/node/node.js';
 import { certificate } from '../../harness/certificates.js';
 import type { Daemon } from '../../harness/daemon.js';
@@ -40,7 +41,10 @@ function settings(smtp: object = {}, others: object = {}) {
 
 async function start(smtp: object = {}, others: object = {}): Promise<void> {
   rig = await ListsRig.open(urlOf(store), {
-    rcpt: (to) => (to.startsWith('nobody@') ? refuse(550, '5.1.1 No such user') : undefined),
+    rcpt(to) {
+      if (to.startsWith('nobody@')) refuse(550, '5.1.1 No such user');
+      if (to.startsWith('busy@')) refuse(450, '4.2.1 Try again later');
+    },
   });
   node = await rig.node(settings(smtp, others));
   key = await addLogin('shop');
@@ -48,8 +52,7 @@ async function start(smtp: object = {}, others: object = {}): Promise<void> {
 }
 
 async function addLogin(name: string): Promise<string> {
-  const { password } = await rig.smtp(`logins add ${name} --senders example.org`);
-  return `${encodeURIComponent(name)}:${password}`;
+  return (await rig.smtp<{ apiKey: string }>(`logins add ${name} --senders example.org`)).apiKey;
 }
 
 function clientWith(apiKey: string, { apiPort } = node): Resend {
@@ -71,7 +74,7 @@ async function post(body: unknown, headers: Record<string, string> = {}) {
 function arrival(id: string | undefined) {
   return eventually(
     'the message arrives',
-    () => rig.sink.received.find(({ queueId }) => queueId === id) ?? null,
+    () => rig.sink.received.find(({ queueId }) => queueId === queueIdOf(id!)) ?? null,
   );
 }
 
@@ -130,7 +133,7 @@ describe('a message', () => {
       cc: [{ name: 'Doe, John', address: 'john@example.net' }],
       replyTo: [{ address: 'help@xn--bcher-kva.example' }],
       subject: 'Заказ №1 🎉',
-      messageId: `<${data?.id}@mx.test>`,
+      messageId: `<${queueIdOf(data!.id)}@mx.test>`,
       date: expect.stringMatching(/^\d{4}-\d\d-\d\dT/),
       attachments: [
         { filename: 'logo.png', contentId: '<logo>', related: true },
@@ -140,12 +143,11 @@ describe('a message', () => {
     });
     expect([mail.text?.trim(), mail.html?.trim()]).toEqual(['こんにちは\n世界', html]);
     expect(file.equals(Buffer.from(mail.attachments[1]!.content as ArrayBuffer))).toBe(true);
-    expect(text).toContain('List-Unsubscribe: <https://example.org/u?id=1>\r\nKey: a\r\nValue: b');
+    expect(text).toContain('List-Unsubscribe: <https://example.org/u?id=1>\r\nkey: a\r\nvalue: b');
   });
 
   it('is refused as a whole, with the name of the field at fault', async () => {
     await start({ max_message_size: '1mb', max_recipients: 2 });
-    await rig.smtp('suppressions add gone@example.net');
     const injected = 'x\r\nBcc: eve@example.net';
     const file = { content: 'AAAA' };
     const cases: [change: object, status: number, message: string][] = [
@@ -171,7 +173,7 @@ describe('a message', () => {
       [{ to: 'A <a@example.net>, B <b@example.net>' }, 422, 'to.0: expected one address'],
       [{ to: 'a@example.net, B <b@example.net>' }, 422, 'to.0: expected one address'],
       [{ cc: ['b@example.net', 'c@example.net'] }, 422, 'cc.1 (c@example.net): Too many'],
-      [{ bcc: 'gone@example.net' }, 403, 'bcc.0 (gone@example.net): Recipient is on the'],
+      [{ to: Array(101).fill('ann') }, 422, 'to: expected at most 100 addresses'],
       [{ from: 'ceo@example.com' }, 403, 'from: Sender address rejected'],
       [{ text: 'x'.repeat(2 ** 20) }, 413, 'expected at most 1048576 bytes'],
       [{ text: 'é'.repeat(450_000) }, 413, 'Message is larger than the limit'],
@@ -250,6 +252,68 @@ describe('a message', () => {
   });
 });
 
+describe('an ID', () => {
+  it('works in the API and in helios-cli, as a UUID and as a queue ID', async () => {
+    await start();
+    const { id } = (await resend.emails.send({ ...MAIL, to: 'busy@example.net' })).data!;
+    const queueId = await eventually('it is deferred', async () => {
+      const { out } = await rig.cli('--json queue list --state deferred');
+      return (JSON.parse(out) as { messages: { id: string }[] }).messages[0]?.id ?? null;
+    });
+    for (const given of [id, queueId]) {
+      expect((await resend.emails.get(given)).data).toMatchObject({ id });
+      const shown = JSON.parse((await rig.cli(`--json queue show ${given}`)).out);
+      expect(shown).toMatchObject({ id: queueId, state: 'deferred', history: { id: queueId } });
+      expect((await rig.cli(`queue history --id ${given}`)).out).toContain(queueId);
+      expect((await rig.cli(`queue cat ${given}`)).code).toBe(0);
+    }
+    expect((await rig.cli(`queue delete ${id}`)).out).toContain('1 message deleted');
+    expect((await resend.emails.get(id)).data?.last_event).toBe('canceled');
+  });
+});
+
+describe('a suppressed recipient', () => {
+  const GONE = 'gone@example.net';
+
+  it('is skipped with an event, and stops neither its message nor its batch', async () => {
+    await start();
+    await rig.smtp(`suppressions add ${GONE}`);
+    const tags = [{ name: 'order', value: '1042' }];
+    const { data } = await resend.batch.send([
+      { ...MAIL, tags, bcc: GONE },
+      { ...MAIL, tags, to: GONE },
+    ]);
+    const [partly, wholly] = data!.data.map(({ id }) => id) as [string, string];
+    expect((await arrival(partly)).to).toEqual([MAIL.to]);
+    const statusOf = async (id: string) => (await resend.emails.get(id)).data;
+    await eventually(
+      'it is delivered',
+      async () => (await statusOf(partly))?.last_event === 'delivered',
+    );
+    expect(await statusOf(wholly)).toMatchObject({ last_event: 'suppressed', to: [GONE], tags });
+    const { history } = JSON.parse((await rig.cli(`--json queue show ${partly}`)).out);
+    const event = (type: string) => ({ type, tags: { order: '1042' } });
+    expect(history.recipients).toMatchObject([
+      { to: MAIL.to, events: [event('accepted'), event('delivered')] },
+      { to: GONE, events: [event('accepted'), { ...event('discarded'), suppressed: true }] },
+    ]);
+    expect(rig.sink.received).toHaveLength(1);
+    expect((await rig.cli('queue history --outcome refused')).out).toContain('No messages');
+  });
+
+  it('does not turn a retry into a new message after the suppression has ended', async () => {
+    await start();
+    await rig.smtp(`suppressions add ${GONE}`);
+    const mail = { ...MAIL, cc: GONE, headers: { 'Resend-Idempotency-Key': 'order/1' } };
+    const { id } = await post(mail);
+    expect((await arrival(id)).text).not.toMatch(/Idempotency|order\/1/i);
+    await rig.smtp(`suppressions remove ${GONE}`);
+    expect(await post(mail)).toEqual({ status: 200, id });
+    expect(await post({ ...mail, text: 'Other' })).toMatchObject({ status: 409 });
+    expect(await acceptedCount()).toBe(1);
+  });
+});
+
 describe('a batch', () => {
   const numbered = (count: number): CreateEmailOptions[] =>
     Array.from({ length: count }, (_, at) => ({ ...MAIL, to: `user${at}@example.net` }));
@@ -291,10 +355,9 @@ describe('an idempotency key', () => {
     );
     expect(raced!.data).toEqual({ id: first!.data!.id });
     const batch = { idempotencyKey: 'orders', batchValidation: 'permissive' } as const;
-    const messages = [MAIL, { ...MAIL, to: 'gone@example.net' }, MAIL];
-    await rig.smtp('suppressions add gone@example.net');
+    const messages = [MAIL, { ...MAIL, from: 'shop@example.com' }, MAIL];
     const [a, c] = (await resend.batch.send(messages, batch)).data!.data;
-    await rig.smtp('suppressions remove gone@example.net');
+    await rig.smtp('logins senders shop example.org example.com');
     const completed = (await second.batch.send(messages, batch)).data;
     expect(completed).toEqual({ data: [a, { id: expect.any(String) }, c], errors: [] });
 
@@ -314,6 +377,18 @@ describe('an idempotency key', () => {
 });
 
 describe('a key', () => {
+  it('is printed with each new password, which keeps its own line', async () => {
+    await start();
+    for (const command of ['add re_shop --senders example.org', 'rotate re_shop --overlap 0']) {
+      const { out } = await rig.cli(`smtp logins ${command}`);
+      await rig.settle();
+      const [password] = /^\w{40}$/m.exec(out)!;
+      const [, printed] = /^Key for the sending API: (.*)$/m.exec(out)!;
+      expect(printed).toBe(`re_shop:${password}`);
+      expect((await clientWith(printed!).emails.send(MAIL)).error).toBeNull();
+    }
+  });
+
   it('stops working on an open connection after rotate and disable', async () => {
     await start();
     const socket = open(wholeRequest());

@@ -54,6 +54,7 @@ function requestOf(
     to,
     subject: tag,
     text: body,
+    tags: [{ name: 'letter', value: tag }],
     headers: { 'Message-ID': `<${tag}@app.test>` },
   };
   const headers: Record<string, string> = {

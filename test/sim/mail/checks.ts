@@ -3,7 +3,7 @@
 
 import { checkFates } from './fate-checks.js';
 import type { Submission } from './ledger.js';
-import { checkOutcomes } from './outcome-checks.js';
+import { checkOutcomes, maySkip } from './outcome-checks.js';
 import { USERS } from './settings.js';
 import type { HistoryEvent } from './store-view.js';
 import { checkSuppressions } from './suppression-checks.js';
@@ -52,18 +52,21 @@ function hadStore({ ledger }: MailWorld, { process, startedAt, endedAt }: Submis
 /** A warning that is delivered twice keeps its Message-ID. A resend is a new message. */
 function checkDelayWarnings({ ledger }: MailWorld): string[] {
   const warningsAbout = new Map<string, Set<string>>();
+  const unwanted: string[] = [];
   for (const { from, tag, text } of ledger.copies) {
     const message = ledger.submissions.find((one) => text.includes(`<${one.tag}@app.test>`));
     if (from !== '' || message === undefined) continue;
     for (const [, to] of text.matchAll(/Final-Recipient: rfc822; (\S+)\r\nAction: delayed/g)) {
       const subject = `${message.tag} for ${to}`;
+      if (message.keyIn === 'HTTP') unwanted.push(`delay warning about a request: ${subject}`);
       warningsAbout.set(subject, (warningsAbout.get(subject) ?? new Set<string>()).add(tag));
     }
   }
   const resends = ledger.actions.filter(({ what }) => what === 'resend').length;
   return [...warningsAbout]
     .filter(([, { size }]) => size > 1 + resends)
-    .map(([subject, { size }]) => `${size} delay warnings: ${subject}`);
+    .map(([subject, { size }]) => `${size} delay warnings: ${subject}`)
+    .concat(unwanted);
 }
 
 /** A repeat gets the first result, whatever the lists and quotas say by then. */
@@ -76,9 +79,12 @@ function checkAdmission(world: MailWorld): string[] {
   const accepted = ledger.submissions.filter((one) => isNewlyAccepted(one) && hadStore(world, one));
   return ledger.actions.flatMap(({ what, target, from, confirmedAt }) => {
     if (ledger.wasDisturbed(null, ['flush'], from)) return [];
-    const isBarred = ({ to, user, startedAt }: Submission): boolean =>
-      (what === 'suppress' && to.includes(target) && startedAt > confirmedAt) ||
-      (what === 'disable' && user === target && startedAt > confirmedAt + NOTICE_MS);
+    // The sending API accepts a suppressed recipient, and sends nothing.
+    const isAdmitted = ({ tag, to, keyIn }: Submission): boolean =>
+      to.includes(target) && (keyIn !== 'HTTP' || ledger.copiesOf(tag, target).length > 0);
+    const isBarred = (one: Submission): boolean =>
+      (what === 'suppress' && isAdmitted(one) && one.startedAt > confirmedAt) ||
+      (what === 'disable' && one.user === target && one.startedAt > confirmedAt + NOTICE_MS);
     return accepted.filter(isBarred).map(({ tag }) => `admission: ${tag} after ${what} ${target}`);
   });
 }
@@ -104,9 +110,11 @@ function chargesOf(world: MailWorld, one: Submission): Record<string, readonly [
     if (isKnown || (isAccepted && !hasExited)) return [charged, charged];
     return [isAccepted && hadStore(world, one) ? charged : 0, most];
   };
+  const [least, most] = range(one.to.length, one.offered);
+  const skippable = one.to.filter((to) => maySkip(world, one, to)).length;
   return {
     messages: range(Number(one.hasSender), 1),
-    recipients: range(one.to.length, one.offered),
+    recipients: [Math.max(0, least - skippable), most],
     // The API writes a header of its own.
     bytes:
       one.keyIn === 'HTTP' ? [0, one.bytes + 1_000] : range(isAccepted ? one.bytes : 0, one.bytes),

@@ -933,6 +933,20 @@ const PACE_FAULTS: readonly MailMutant[] = [
     scenario: 'behind a budget expires',
   },
   {
+    name: 'skipped-recipient-has-no-event',
+    file: 'mail/queue/queue.ts',
+    from: 'at === 0 ? skippedEvents(id, facts) : []',
+    to: '[]',
+    scenario: 'skips its suppressed recipients',
+  },
+  {
+    name: 'request-gets-a-delay-warning',
+    file: 'mail/api/transaction.ts',
+    from: "{ notify: ['FAILURE'] }",
+    to: '{}',
+    scenario: 'causes no delay warning',
+  },
+  {
     name: 'opt-out-spares-queued-mail',
     file: 'mail/deliver/attempt.ts',
     from: 'await orders.optOuts(facts, facts.envelope.to)',

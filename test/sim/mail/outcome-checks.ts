@@ -97,9 +97,12 @@ function mayBeQueued({ ledger }: MailWorld, submission: Submission): boolean {
 
 /** Each queue ID has one acceptance and one outcome. A running delivery may follow a deletion. */
 function historyProblem(
-  { ledger }: MailWorld,
-  { events, copies, to }: RecipientCase,
+  world: MailWorld,
+  { submission, events, copies, to }: RecipientCase,
 ): string | null {
+  const { ledger } = world;
+  const tag = submission.keyIn === 'HTTP' ? submission.tag : undefined;
+  if (events.some(({ tags }) => tags?.letter !== tag)) return 'an event has other tags';
   const ids = new Set(events.map(({ queueId }) => queueId));
   if (ids.size === 0) return 'missing from the history';
   for (const id of ids) {
@@ -114,16 +117,28 @@ function historyProblem(
       ({ what, target }) => what === 'delete' && target === entry,
     );
     if (types.includes('deleted') && !isDeleted) return 'deleted by nobody';
-    const hasOptedOut =
-      ledger.objectors.has(to) ||
-      ledger.actions.some(({ what, target }) => what === 'suppress' && target === to);
-    if (types.includes('discarded') && !hasOptedOut) return 'discarded without an opt-out';
+    const mayDiscard = hasOptedOut(world, to) || maySkip(world, submission, to);
+    if (types.includes('discarded') && !mayDiscard) return 'discarded without an opt-out';
   }
   const resends = ledger.actions.filter(({ what }) => what === 'resend').length;
   if (ids.size > 1 + resends) return 'queued twice';
   const deliveries = events.filter(({ type }) => type === 'delivered').length;
   if (deliveries > 1) return 'resent after its delivery';
   return deliveries > copies.length ? 'lost, although the history says delivered' : null;
+}
+
+function hasOptedOut({ ledger }: MailWorld, to: string): boolean {
+  return (
+    ledger.objectors.has(to) ||
+    ledger.actions.some(({ what, target }) => what === 'suppress' && target === to)
+  );
+}
+
+/** The sending API skips a suppressed recipient. suppression-checks.ts judges the list itself. */
+export function maySkip(world: MailWorld, { keyIn }: Submission, to: string): boolean {
+  if (keyIn !== 'HTTP') return false;
+  const wasRefused = world.ledger.refusals.some((one) => one.to === to);
+  return hasOptedOut(world, to) || mailboxState(to) === 'dead' || wasRefused;
 }
 
 /** Every copy but the one that the history knows needs a row of the failure table. */

@@ -16,6 +16,7 @@ export interface HistoryEvent {
   readonly attempt?: number;
   readonly sourceAddress?: string;
   readonly user?: string;
+  readonly tags?: Readonly<Record<string, string>>;
   readonly cause?: string;
   readonly late?: true;
   readonly finalTo?: string;

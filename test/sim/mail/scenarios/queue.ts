@@ -96,7 +96,41 @@ async function lostReplies(world: MailWorld): Promise<void> {
   await world.checkCleanUp();
 }
 
+async function suppressedInRequests(world: MailWorld): Promise<void> {
+  world.provider('b.test');
+  await world.finish(world.operator.suppress('joe@b.test'));
+  const request = { keyIn: 'HTTP', user: 'shop', hangsUp: 'after the dot' } as const;
+  world.submit({ ...request, to: ['ann@b.test', 'joe@b.test'] });
+  world.submit({ ...request, to: ['joe@b.test'], bytes: 150_000 });
+  await world.check();
+  const results = world.ledger.submissions.map(({ result }) => result);
+  assert.deepEqual(results, ['in doubt', 'in doubt', 'accepted', 'accepted']);
+  assert.deepEqual(
+    world.ledger.copies.map(({ to }) => to),
+    ['ann@b.test'],
+  );
+  await world.checkCleanUp();
+}
+
+async function delayedRequest(world: MailWorld): Promise<void> {
+  world.provider('b.test');
+  world.submit({ to: ['busy1@b.test'], keyIn: 'HTTP', user: 'shop' });
+  world.submit({ to: ['busy2@b.test'] });
+  await world.check();
+  assert.equal(world.ledger.copies.filter(({ text }) => /Action: delayed/.test(text)).length, 1);
+}
+
 export const QUEUE_SCENARIOS: readonly Scenario[] = [
+  {
+    name: 'a request skips its suppressed recipients, even if nobody is left',
+    options: { nodes: 2 },
+    story: suppressedInRequests,
+  },
+  {
+    name: 'mail from the sending API causes no delay warning',
+    options: { nodes: 1, settings: { queue: { max_age: '30s', delay_warning: '10s' } } },
+    story: delayedRequest,
+  },
   {
     name: 'a retry with an idempotency key queues nothing at another node',
     options: { nodes: 2, userQuota: 1 },

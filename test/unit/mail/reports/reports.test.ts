@@ -34,7 +34,7 @@ async function read(text: string): Promise<StatusReport> {
 
 async function failuresOf(fields: string, to = 'gone@b.test') {
   const report = await read(reportOf(fields));
-  const event = { id: '1-0', at: 1, queueId: 'q1', from: 'a@app.test', to };
+  const event = { id: '1-0', at: 1, queueId: 'q1', from: 'a@app.test', to, tags: { a: 'b' } };
   const events: MailEvent[] = [{ ...event, type: 'delivered', tokenHash: TOKEN.hash }];
   const match = matchReport(report, { ...report.tokens[0]!, sealed: null }, events);
   return match.is === 'matched' ? match.failures : [];
@@ -151,6 +151,10 @@ describe('matchReport', () => {
   ])('recognizes %s', async (written, to) => {
     const [failure] = await failuresOf(GONE.replace('rfc822; gone@b.test', written), to);
     expect(failure?.refusal?.to).toBe(to);
+  });
+
+  it('gives a late bounce the tags of its delivery', async () => {
+    expect(await failuresOf(GONE)).toMatchObject([{ event: { tags: { a: 'b' } } }]);
   });
 
   it('does not suppress a list for its dead members', async () => {
