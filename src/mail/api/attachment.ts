@@ -32,6 +32,7 @@ const TEXT_TYPE = /^(?:text|message)\/|[/+](?:json|xml|yaml|javascript|ics)$/;
 /** Text files that the table of types lacks. */
 const TEXT_NAME = /\.(?:md|ya?ml|toml|ini|sql|jsonl|ndjson)$/i;
 const BASE64_LINE_LENGTHS = [60, 64, 76];
+const SKIPPED_BY_DECODER = [' ', '\t', '\f', '\r'];
 /** A calendar's own properties precede its events. */
 const CALENDAR_HEAD_BYTES = 16 * 1_024;
 
@@ -74,12 +75,16 @@ function fromBase64(string: Buffer, mayBeText: boolean): Buffer | null {
 
 function isWrappedLikeBase64(text: string): boolean {
   let width: number | undefined;
-  for (const { 0: line, 1: digits = '', index } of text.matchAll(/(\S*)(?:\r?\n|$)/gy)) {
+  for (let from = 0; ;) {
+    const next = text.indexOf('\n', from) + 1 || text.length;
+    const line = text.slice(from, next);
+    const digits = line.endsWith('\n') ? line.slice(0, line.endsWith('\r\n') ? -2 : -1) : line;
+    if (SKIPPED_BY_DECODER.some((space) => digits.includes(space))) return false;
     width ??= digits.length;
-    if (index + line.length === text.length) return digits.length <= width;
+    if (next === text.length) return digits.length <= width;
     if (digits.length !== width || !BASE64_LINE_LENGTHS.includes(width)) return false;
+    from = next;
   }
-  return false;
 }
 
 function decodeBase64(text: string, lastChunkHandling: 'strict' | 'loose'): Buffer | null {

@@ -22,8 +22,8 @@ const BYTES_PER_LINE = 57;
 const SLICE_BYTES = 1_024 * BYTES_PER_LINE;
 /** Quoted-printable is encoded in one piece, so a longer text goes as base64. */
 const READABLE_BYTES_MAX = 512 * 1_024;
-/** Text that quoted-printable would lengthen more, such as other scripts, goes as base64. */
-const READABLE_GROWTH_MAX = 1.75;
+/** Base64 has about this factor, so other scripts are shorter in it. */
+const READABLE_GROWTH_MAX = 1.4;
 
 /** Intake adds Date and Message-ID, unless the request has them. */
 export function composeMessage(email: Email, entropy: Entropy): MessageData {

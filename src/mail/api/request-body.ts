@@ -177,10 +177,14 @@ function isDigit(byte = 0): boolean {
 
 /** The position of the string's closing quote, or of a character boundary after SLICE_BYTES. */
 function endOfSlice(body: Buffer, from: number): number {
-  let at = from;
-  while (at < body.length && body[at] !== QUOTE) {
-    if (at - from >= SLICE_BYTES && !continuesCharacter(body, at)) break;
-    if (body[at] !== BACKSLASH) at += 1;
+  const slice = body.subarray(from, from + SLICE_BYTES);
+  const limit = from + slice.length;
+  // The native search skips most of an attachment.
+  const isPlain = !slice.includes(QUOTE) && !slice.includes(BACKSLASH);
+  let at = isPlain ? limit : from;
+  for (let byte = body[at]; byte !== QUOTE; byte = body[at]) {
+    if (at >= limit && !continuesCharacter(body, at)) break;
+    if (byte !== BACKSLASH) at += 1;
     else at += body[at + 1] === LETTER_U ? 6 : 2;
   }
   return at;
