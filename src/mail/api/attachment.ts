@@ -31,7 +31,8 @@ const BINARY = 'application/octet-stream';
 const TEXT_TYPE = /^(?:text|message)\/|[/+](?:json|xml|yaml|javascript|ics)$/;
 /** Text files that the table of types lacks. */
 const TEXT_NAME = /\.(?:md|ya?ml|toml|ini|sql|jsonl|ndjson)$/i;
-const BASE64_LINE_LENGTHS = [60, 64, 76];
+/** Encoders wrap at this length or later. Shorter lines are a list of words. */
+const BASE64_LINE_LENGTH_MIN = 60;
 const SKIPPED_BY_DECODER = [' ', '\t', '\f', '\r'];
 /** A calendar's own properties precede its events. */
 const CALENDAR_HEAD_BYTES = 16 * 1_024;
@@ -64,7 +65,7 @@ export function attachmentOf(given: GivenAttachment): MailAttachment | null {
 
 /** Null unless the string is one line of base64, or is wrapped as encoders wrap it. */
 function fromBase64(string: Buffer, mayBeText: boolean): Buffer | null {
-  const text = string.toString('latin1');
+  const text = string.toString('latin1').trim();
   if (!isWrappedLikeBase64(text)) return null;
   const strict = decodeBase64(text, 'strict');
   if (strict !== null) return strict;
@@ -82,7 +83,7 @@ function isWrappedLikeBase64(text: string): boolean {
     if (SKIPPED_BY_DECODER.some((space) => digits.includes(space))) return false;
     width ??= digits.length;
     if (next === text.length) return digits.length <= width;
-    if (digits.length !== width || !BASE64_LINE_LENGTHS.includes(width)) return false;
+    if (digits.length !== width || width < BASE64_LINE_LENGTH_MIN) return false;
     from = next;
   }
 }

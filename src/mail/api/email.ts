@@ -21,6 +21,7 @@ const FIELD_NAME = /^[!-9;-~]{1,200}$/;
 const COMPOSED_FIELD =
   /^(?:from|to|cc|bcc|subject|mime-version|content-(?:type|transfer-encoding))$/i;
 const CONTENT_TYPE = /^[\w.+-]{1,127}\/[\w.+-]{1,127}\s*(?:;[ -~]{0,700})?$/;
+const DATA_URL = /^data:\S*;base64,/;
 const MAY_BE_EMPTY = new Set(['subject', 'value']);
 const NOT_SUPPORTED = 'is not supported';
 const UNWRITABLE = 'expected ASCII outside names, in words that fit into a line of 998 characters';
@@ -58,13 +59,18 @@ const bytes = z.union([
   z.object({ type: z.literal('Buffer'), data: z.instanceof(Buffer) }).transform(({ data }) => data),
 ]);
 
-const content = z.union(
-  [
-    text.transform((bytes) => ({ bytes, isString: true })),
-    bytes.transform((bytes) => ({ bytes, isString: false })),
-  ],
-  'expected base64, text or a list of bytes',
-);
+const content = z
+  .union(
+    [
+      text.transform((bytes) => ({ bytes, isString: true })),
+      bytes.transform((bytes) => ({ bytes, isString: false })),
+    ],
+    'expected base64, text or a list of bytes',
+  )
+  .refine(
+    ({ bytes, isString }) => !isString || !DATA_URL.test(bytes.toString('latin1', 0, 300)),
+    'expected base64 without the prefix of a data: URL',
+  );
 
 /** Mail programs decode a file name again, however it is written. */
 const filename = line

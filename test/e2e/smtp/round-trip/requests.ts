@@ -221,9 +221,9 @@ export class DrawnRequest {
     if (form === 'line') return base64;
     if (form === 'list') return [...content];
     if (form === 'buffer') return content.toJSON();
-    const lines = base64.match(new RegExp(`.{1,${chance.pick([60, 64, 76])}}`, 'g')) ?? [];
+    const lines = base64.match(new RegExp(`.{1,${chance.pick([60, 64, 72, 76, 80])}}`, 'g')) ?? [];
     const end = chance.pick(['\n', '\r\n']);
-    return lines.join(end) + chance.pick(['', end]);
+    return chance.pick(['', '', end]) + lines.join(end) + chance.pick(['', end, ' ', end + end]);
   }
 
   #attachment(extension: string, path: string): object {

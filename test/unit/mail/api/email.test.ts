@@ -30,6 +30,7 @@ describe('a string as content', () => {
     ['aGk=', 'a.txt', 'hi'],
     ['aGk', 'a.txt', 'hi'],
     ['aGk\n', 'a.bin', 'hi'],
+    ['\n  aGk= \n\n', 'a.csv', 'hi'],
     ['Thanks', 'a.txt', 'Thanks'],
     ['name\ndate\n', 'a.csv', 'name\ndate\n'],
     ['# Notes', 'a.md', '# Notes'],
@@ -38,12 +39,17 @@ describe('a string as content', () => {
     expect(attached({ content, filename }).bytes.toString()).toBe(meant);
   });
 
-  it.each(['name\ndate\n', `${'A'.repeat(64)}\n${'A'.repeat(68)}`, `${'A'.repeat(72)}\nAAAA`])(
+  it.each(['name\ndate\n', `${'A'.repeat(64)}\n${'A'.repeat(68)}`, `${'A'.repeat(56)}\nAAAA`])(
     '%j is refused in a binary file',
     (content) => {
       expect(() => attached({ content, filename: 'a.pdf' })).toThrow('attachments.0.content');
     },
   );
+
+  it('is refused as a data: URL, which would arrive undecoded', () => {
+    const file = { content: 'data:text/csv;base64,aGk=', filename: 'a.csv' };
+    expect(() => attached(file)).toThrow(/content: .*data: URL/);
+  });
 
   it('may have hundreds of thousands of lines of base64', () => {
     const content = `${'QUJD'.repeat(15)}\n`.repeat(400_000);
