@@ -15,4 +15,29 @@ export interface IntendedDifference {
   readonly current: RegExp;
 }
 
-export const INTENDED_DIFFERENCES: readonly IntendedDifference[] = [];
+export const INTENDED_DIFFERENCES: readonly IntendedDifference[] = [
+  {
+    title: 'a script that fetches a job in a full store',
+    note: 'a full store hands out no jobs of BullMQ',
+    run(member) {
+      member.write('RPUSH', 'wait', 'job');
+      member.outOfMemory = true;
+      return member.write('EVAL', "return redis.call('RPOPLPUSH', 'wait', 'active')", '0');
+    },
+    released: /job/,
+    current: /^-OOM/,
+  },
+  {
+    title: 'a transaction that meets an import',
+    note: 'A transaction or script that meets an import fails as a whole',
+    run(member) {
+      member.write('IMPORT', 'PART', 'id', 'old:6379', '0', 'jobs:');
+      return member.transaction([
+        ['SET', 'other', '1'],
+        ['SET', 'jobs:1', '1'],
+      ]);
+    },
+    released: /^\*2\r\n\+OK\r\n-READONLY/,
+    current: /^-EXECABORT/,
+  },
+];

@@ -78,8 +78,8 @@ export class Replay {
   constructor(luaBinary: Uint8Array | null) {
     const scripting = luaBinary === null ? null : makeScripting(luaBinary);
     const set = (pairs: readonly string[]): Reply => this.#shared.set(pairs);
-    const text = (name: string): string => this.#shared.text(name);
-    this.#context = new ExecutionContext(this.keyspace, scripting, { set, text }, this.users);
+    const settings = { ...this.#shared.readOnly, set };
+    this.#context = new ExecutionContext(this.keyspace, scripting, settings, this.users);
     this.#reading = new ExecutionContext(this.keyspace, scripting);
   }
 
@@ -171,7 +171,7 @@ export class Replay {
   #needsMemory(args: readonly string[]): boolean {
     const command = allCommands.find(args);
     if (command?.isDenyOom !== true) return false;
-    return this.#level < FULL_STORE_LEVEL || !command.consumes?.(args, this.#context.db, this.time);
+    return this.#level < FULL_STORE_LEVEL || !command.consumes?.(this.#context, args);
   }
 
   /** The commands of the next unit: a single one, or WATCH, MULTI ... EXEC. Skips SELECT. */

@@ -2,9 +2,8 @@
 
 import { rmSync } from 'node:fs';
 import { afterAll, describe, expect, it } from 'vitest';
-import { Rng } from '../../../../../src/store/base/rng.js';
 import { FEEDS_MAX } from '../../../../../src/store/commands/feeds/definition.js';
-import { VictimSelector } from '../../../../../src/store/server/eviction/victims.js';
+import { evictionClasses } from '../../../../../src/store/server/eviction/evictable-keys.js';
 import { LoneMachine } from '../../../../harness/lone-machine.js';
 import { plain } from '../../../../harness/plain-reply.js';
 import { temporaryDirectory } from '../../../../harness/temporary-directory.js';
@@ -204,7 +203,7 @@ describe('memory', () => {
     lone.outOfMemory = true;
     expect([run(lone, 'DEL k'), run(lone, 'EVICT events')]).toEqual([1, 0]);
     expect(eventsOf(lone)).toHaveLength(2);
-    expect(new VictimSelector(new Rng(1)).evictable(lone.machine.keyspace.databases)).toEqual([]);
+    expect(evictionClasses(lone.machine, lone.machine.keyspace.database(0))('events')).toBe('kept');
     expect(run(lone, 'FEED DELETE events')).toBe(1);
   });
 });
