@@ -62,7 +62,7 @@ export function configStatusFindings(status: ConfigStatus): Omit<Finding, 'membe
   warn(
     status.needsReload,
     'changes of its files are not loaded',
-    'Send SIGHUP, or restart it.',
+    'Send SIGHUP. The node loads the files if they are valid, and keeps running if they are not.',
     DEPLOY_AGAIN,
   );
   warn(

@@ -5,6 +5,7 @@ import { assert } from '../base/assert.js';
 import { reasonOf } from '../base/errors.js';
 import { type Endpoint, formatEndpoint } from '../config/endpoint.js';
 import { InvalidValue } from '../config/problem.js';
+import { bodyBudgetBytes } from '../platform/http/body-budget.js';
 import {
   type Handshakes,
   HttpError,
@@ -16,6 +17,7 @@ import {
 import { listenOrExplain } from '../platform/network/listen.js';
 import { type Response, responseOf } from '../service/response.js';
 import { Router } from '../service/router.js';
+import { processMemoryLimit } from '../store/server/info/memory-limit.js';
 import { grpcEndpointOf } from '../store/settings/grpc-address.js';
 import type { ApiCaller } from './access/authentication.js';
 import { corsHeaders } from './access/origin.js';
@@ -51,7 +53,10 @@ export async function openGateway(
   const { tls, logger } = options;
   const onError = (error: unknown): void => logger.error('Request failed', { error });
   const gateway = new Gateway(options);
-  const listener = await listenHttp({ ...at, tls, onError }, (request) => gateway.answer(request));
+  const bodyBytesMax = bodyBudgetBytes(processMemoryLimit(options.server));
+  const listener = await listenHttp({ ...at, tls, onError, bodyBytesMax }, (request) =>
+    gateway.answer(request),
+  );
   const grpc = await openGrpc(gateway, at, options);
   return {
     port: listener.port,
@@ -80,8 +85,9 @@ async function openGrpc(
       queueService((...call) => gateway.answerRoute(...call)),
       new HealthService(server),
     ];
+    const bodyBytesMax = bodyBudgetBytes(processMemoryLimit(server));
     const listener = await listenOrExplain(at, '-grpc-addr', (each) =>
-      listenGrpc({ ...each, tls, onError }, services),
+      listenGrpc({ ...each, tls, onError, bodyBytesMax }, services),
     );
     logger.info('gRPC API', { address: formatEndpoint({ host: at.host, port: listener.port }) });
     return listener;

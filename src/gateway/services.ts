@@ -3,9 +3,10 @@
 import type { ProductChecks } from '../diagnostics/diagnose.js';
 import type { Logger } from '../observe/logger.js';
 import type { Entropy } from '../platform/crypto/entropy.js';
-import { BodyBudget } from '../platform/http/body-budget.js';
+import { BodyBudget, bodyBudgetBytes } from '../platform/http/body-budget.js';
 import { Metrics } from '../store/metrics/metrics.js';
 import type { RespServer } from '../store/server/connection/resp-server.js';
+import { processMemoryLimit } from '../store/server/info/memory-limit.js';
 import type { ReloadReport } from '../store/settings/reload.js';
 import { Authentication } from './access/authentication.js';
 import { Authorization } from './access/authorization.js';
@@ -29,8 +30,6 @@ export interface ServicesOptions {
   /** Reloads this node's configuration. Throws ConfigError. */
   readonly reload: () => ReloadReport;
   readonly checks: readonly ProductChecks[];
-  /** The total size of the large replies that are handled at once. Default: a share of the heap */
-  readonly replyBytesMax?: number;
 }
 
 export type Services = Readonly<ReturnType<typeof createServices>>;
@@ -43,7 +42,6 @@ export function createServices({
   logger,
   reload,
   checks,
-  replyBytesMax,
 }: ServicesOptions) {
   const tokens = new Tokens(server, signer, entropy);
   const authentication = new Authentication(server, tokens, entropy);
@@ -66,6 +64,6 @@ export function createServices({
     queues: new JobQueues(server, logger),
     metrics: new Metrics(server),
     clients: new DataClients(server),
-    replies: new BodyBudget(replyBytesMax),
+    replies: new BodyBudget(bodyBudgetBytes(processMemoryLimit(server))),
   };
 }

@@ -9,6 +9,8 @@ import { getHeapStatistics } from 'node:v8';
 export const SMALL_BODY_BYTES = 64 * 1024;
 /** A body is copied several times while its request is handled. */
 const SHARE_OF_HEAP = 1 / 16;
+/** The share of its memory that a node gives to the heap. */
+const HEAP_SHARE = 3 / 4;
 const CHECK_INTERVAL_MS = 1000;
 /** An upload has stalled after this many checks in a row without progress. */
 const IDLE_CHECKS_MAX = 3;
@@ -34,6 +36,12 @@ export interface Reservation {
   release(): void;
 }
 
+/** The budget of a process that may use `memoryBytes`, which can be less than its heap's limit. */
+export function bodyBudgetBytes(memoryBytes = Number.POSITIVE_INFINITY): number {
+  const heapBytes = Math.min(getHeapStatistics().heap_size_limit, memoryBytes * HEAP_SHARE);
+  return heapBytes * SHARE_OF_HEAP;
+}
+
 export class BodyBudget {
   readonly #bytesMax: number;
   readonly #waiting = new Set<Upload>();
@@ -43,7 +51,7 @@ export class BodyBudget {
   #grantedBytes = 0;
   #checks: NodeJS.Timeout | undefined;
 
-  constructor(bytesMax = getHeapStatistics().heap_size_limit * SHARE_OF_HEAP) {
+  constructor(bytesMax = bodyBudgetBytes()) {
     this.#bytesMax = bytesMax;
   }
 

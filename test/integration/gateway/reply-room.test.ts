@@ -12,7 +12,7 @@ const LEASE = '/v1/queues/q/lease';
 
 let gateway: TestGateway;
 beforeEach(async () => {
-  gateway = await startGateway({ replyBytesMax: MB, grpcAddr: ':0' });
+  gateway = await startGateway({ grpcAddr: ':0' }, ['-memory-limit=64mb']);
 });
 afterEach(() => gateway.close());
 

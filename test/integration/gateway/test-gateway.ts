@@ -34,9 +34,12 @@ export interface TestGateway extends Pick<TestServer, 'group' | 'server'> {
   close(): Promise<void>;
 }
 
-export async function startGateway(options: Partial<GatewayOptions> = {}): Promise<TestGateway> {
+export async function startGateway(
+  options: Partial<GatewayOptions> = {},
+  flags: readonly string[] = [],
+): Promise<TestGateway> {
   const lua = LuaInterpreter.of(readLuaBinary());
-  const { group, server, actionListeners } = makeServer([], systemClock, lua);
+  const { group, server, actionListeners } = makeServer([], systemClock, lua, flags);
   const audit = new Audit(server, silentLogger, true);
   actionListeners.push(audit.noteCommand);
   group.machine.users.level = FEATURE_LEVEL;

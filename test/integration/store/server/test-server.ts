@@ -37,9 +37,10 @@ export function makeServer(
   extra: readonly ServerCommand[] = [],
   clock = systemClock,
   lua: LuaInterpreter | null = null,
+  flags: readonly string[] = [],
 ): Omit<TestServer, 'port' | 'close'> {
   const group = new FakeGroup(true, lua);
-  const settings = settingsOf();
+  const settings = settingsOf(...flags);
   const warnings: string[] = [];
   const identity = {
     version: '0',
