@@ -62,7 +62,8 @@ async function followPages(site: ProductionSite): Promise<void> {
   await site.run(send!);
   expect(await site.until(failures!, /bounced/)).toBe(blockWith(PAGE, 'bounced late,'));
   await site.until(suppressions!, /nobody@example\.net +bounce/);
-  expect(await site.run(`! ${send}`)).toContain('suppression list');
+  await site.run(send!);
+  await site.until('helios-cli queue history --outcome discarded', /suppression list/);
 
   await followCustomersPage(site);
 }
