@@ -15,7 +15,7 @@
 //   <ns>recipient:<address>  string, a cached result of recipient verification
 //   <ns>{l}:step:<caller>  string, the last rate limit step of a caller and its reply; under the
 //                          counters' prefix if the slot requires
-//   <ns>proxy-key          string, the key of the connections between proxies and nodes
+//   <ns>proxy-key          string, the key of running proxies, or a marker (proxy/proxy-key.ts)
 //   <ns>removed            list, ids of deleted messages for the mail log
 //   <ns>{q}:history...     the mail history (history/streams.ts)
 //   <ns>{q}:test:<token>   string, a node's report to `helios-cli smtp test`

@@ -16,6 +16,7 @@ import { LIST_PROBLEM, UNREADABLE_RECORDS, VANISHED_RECORDS } from '../lists/fol
 import { messageStats } from '../queue/backlog.js';
 import { KeptMail } from '../queue/kept-mail.js';
 import type { DestinationStatus } from '../queue/mail-entry.js';
+import { PROXY_PORT_PROBLEM } from '../receive/adapter/proxy-link.js';
 import { poolFindings, undefinedPoolFindings, unknownLoginFindings } from './pool-findings.js';
 
 const FILE_ADVICE = 'Fix the configured file, then send SIGHUP to the node.';
@@ -166,6 +167,8 @@ function adviceFor(problem: string): string {
     return "That mail needs another node. Check this node's firewall, resolver and IP reputation.";
   if (problem.startsWith(BROKEN_RESOLVER))
     return "Check next_hop.dns, or this node's system resolver.";
+  if (problem.startsWith(PROXY_PORT_PROBLEM))
+    return 'Free that port, or change proxy.port and restart the node.';
   return FILE_ADVICE;
 }
 

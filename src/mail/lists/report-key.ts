@@ -13,13 +13,12 @@ import { type MailKeys, mailKeys } from '../keys.js';
 import * as lua from '../lua/texts.js';
 import { listFactsOf } from './followers.js';
 import { type Sealer, secretIdOf } from './sealing.js';
-import { offerKey, SHARED_KEY_BYTES } from './shared-key.js';
+import { HEX_KEY, offerKey, SHARED_KEY_BYTES } from './shared-key.js';
 
 const KEYS_MAX = 4;
 const ATTEMPTS_MAX = 5;
 /** Copies under other secrets are kept, so that a node with a wrong secret destroys nothing. */
 const FOREIGN_COPIES_MAX = 4;
-const HEX_KEY = /^[\da-f]{64}$/i;
 
 const sealReportKey = script('seal_report_key', lua.sealReportKey);
 

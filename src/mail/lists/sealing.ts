@@ -24,6 +24,7 @@ export class Sealer {
   readonly #keyById = new Map<string, Buffer>();
   readonly #fingerprintKey: Buffer;
   readonly #macKeyById = new Map<string, Buffer>();
+  readonly #proxyKeyById = new Map<string, Buffer>();
 
   /** `secrets` is not empty. */
   constructor(secrets: readonly string[]) {
@@ -31,6 +32,7 @@ export class Sealer {
       const id = derive(secret, 'id').toString('hex', 0, 6);
       this.#keyById.set(id, derive(secret, 'records'));
       this.#macKeyById.set(id, derive(secret, 'macs'));
+      this.#proxyKeyById.set(id, derive(secret, 'proxies'));
     }
     this.#fingerprintKey = derive(secrets[0]!, 'fingerprints');
   }
@@ -68,6 +70,11 @@ export class Sealer {
   mac(text: string, secretId: string): string | null {
     const key = this.#macKeyById.get(secretId);
     return key === undefined ? null : createHmac('sha256', key).update(text).digest('base64url');
+  }
+
+  /** The key of the connections between proxies and nodes. Null for an unknown secret. */
+  proxyKey(secretId: string): Buffer | null {
+    return this.#proxyKeyById.get(secretId) ?? null;
   }
 
   /** A keyed hash, which is safe to write to the store. */

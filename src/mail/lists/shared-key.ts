@@ -1,5 +1,5 @@
-// A random key that all programs of a mail cluster share through the store. The first to need it
-// creates it, and a running program puts it back after a flush.
+// A random key that the programs of a mail cluster share through the store. The first to need it
+// creates it, and a running program puts it back after a flush. Others only read it.
 //
 // Until the key is reserved, any user with `~*` can create or read it. The program that reserves it
 // therefore replaces what it finds there.
@@ -14,6 +14,7 @@ import { type Entropy, systemEntropy } from '../../platform/crypto/entropy.js';
 import * as lua from '../lua/texts.js';
 
 export const SHARED_KEY_BYTES = 32;
+export const HEX_KEY = /^[\da-f]{64}$/i;
 
 const shareKey = script('share_key', lua.shareKey);
 
@@ -23,6 +24,7 @@ export class SharedKey {
   readonly #entropy: Entropy;
   readonly #declaration: KeyDeclaration;
   #secret: Buffer | null = null;
+  #lastRead: string | null = null;
   /** True while the store may hold a key from before its reservation. */
   #isExposed = false;
 
@@ -38,20 +40,41 @@ export class SharedKey {
     return this.#secret;
   }
 
-  /** Reads the key, and creates it if it is missing or invalid. */
-  async refresh(): Promise<void> {
+  /** Resolves with the stored text, which may be empty or invalid. Creates nothing. */
+  async read(): Promise<string> {
+    if ((await this.#get()) === this.#lastRead) this.#store.declareKeys?.([this.#declaration]);
+    else {
+      await this.#protect();
+      this.#lastRead = await this.#get();
+    }
+    return this.#lastRead;
+  }
+
+  /** Reads the key, and creates it if it is missing or invalid. False if nothing has changed. */
+  async refresh(): Promise<boolean> {
     // Unlike the script, a read costs no log entry. The script repairs or reports any error.
     const stored = await this.#store.command('get', this.#storeKey).catch(() => null);
     if (stored === this.#secret?.toString('hex')) {
       this.#store.declareKeys?.([this.#declaration]);
-      return;
+      return false;
     }
-    await this.#reserve();
-    if (this.#isExposed) await this.#store.command('del', this.#storeKey);
-    this.#isExposed = false;
+    await this.#protect();
     const own = this.#secret ?? this.#entropy.bytes(SHARED_KEY_BYTES);
     const shared = await offerKey(this.#store, this.#storeKey, own.toString('hex'));
     this.#secret = Buffer.from(shared, 'hex');
+    return true;
+  }
+
+  async #get(): Promise<string> {
+    // MGET answers null for a key of another type.
+    const [text] = (await this.#store.command('mget', this.#storeKey)) as (string | null)[];
+    return text ?? '';
+  }
+
+  async #protect(): Promise<void> {
+    await this.#reserve();
+    if (this.#isExposed) await this.#store.command('del', this.#storeKey);
+    this.#isExposed = false;
   }
 
   async #reserve(): Promise<void> {

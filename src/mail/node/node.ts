@@ -18,7 +18,6 @@ import {
 import type { ClusterView, NodeState } from '../../client/coordination/view.js';
 import type { Logger } from '../../observe/logger.js';
 import type { HttpHandler, HttpListener } from '../../platform/http/http.js';
-import { listenOrExplain, withIpv4Fallback } from '../../platform/network/listen.js';
 import type { Clock } from '../../platform/time/clock.js';
 import { listenStatus } from '../../service/endpoints.js';
 import { logReload } from '../../service/reload.js';
@@ -26,12 +25,12 @@ import { fileLoginDigests } from '../access/file-logins.js';
 import { ApiListener } from '../api/listener.js';
 import { SendingApi } from '../api/sending-api.js';
 import { mailKeys } from '../keys.js';
-import { SharedKey } from '../lists/shared-key.js';
 import { QueueControl } from '../queue/queue-control.js';
 import { SmtpCallbacks } from '../receive/adapter/callbacks.js';
 import { SmtpListener } from '../receive/adapter/listener.js';
 import type { CustomServerOptions } from '../receive/adapter/program-options.js';
 import { ProxyPort } from '../receive/adapter/proxy-port.js';
+import { ProxyPresence } from '../receive/adapter/proxy-presence.js';
 import { commonSettingDigests } from '../settings/common-settings.js';
 import { type MailConfig, type MailSettings, mailSettings } from '../settings/settings.js';
 import { SettingsFollower } from '../settings/settings-follower.js';
@@ -122,7 +121,14 @@ export class SmtpNode {
       log,
     });
     this.#proxyPort = new ProxyPort({
-      key: new SharedKey(calls.advisory, mailKeys(config.namespace).proxyKey),
+      host: config.smtpHost,
+      port: config.proxyPort,
+      presence: new ProxyPresence(
+        calls.advisory,
+        mailKeys(config.namespace).proxyKey,
+        () => service.lists.sealed?.sealer ?? null,
+      ),
+      onChange: () => void this.cluster.announce(this.#maintenance.state),
       clock,
       unready: () => this.#notReadyReasons(),
       accept: (socket, client) => this.#servers.serveProxied(socket, client),
@@ -209,7 +215,7 @@ export class SmtpNode {
       }
       await this.#loadSharedState();
       if (this.#shutdown !== null) return;
-      if (this.#listener === this.#servers) await this.#listenForProxies();
+      if (this.#listener === this.#servers) await this.#proxyPort.start();
       await this.#maintenance.start();
     } catch (error) {
       this.#proxyPort.close();
@@ -274,13 +280,6 @@ export class SmtpNode {
     if (this.#shutdown !== null) return;
     this.service.store.reopen();
     this.service.limits.resume();
-  }
-
-  async #listenForProxies(): Promise<void> {
-    const { smtpHost: host, proxyPort: port } = this.#config;
-    await listenOrExplain(withIpv4Fallback(host, port), 'helios-proxy', (at) =>
-      this.#proxyPort.listen(at),
-    );
   }
 
   /** Applies a new configuration without downtime, and returns the changes that need a restart. */
@@ -356,6 +355,7 @@ export class SmtpNode {
           weight: config.proxyWeight,
           proxy_address: config.proxyAddress,
           proxy_port: this.#proxyPort.port,
+          derives_proxy_key: true,
           smtp_port: this.smtpPort,
           implicit_tls: this.#listener.userPorts.submissions === this.smtpPort,
           proxy_from: this.#config.proxyFrom,
@@ -382,7 +382,7 @@ export class SmtpNode {
           rate_limit_prefix: this.#config.ratePrefix,
           file_logins: this.service.reception.hasCustomServer ? null : this.#fileLogins,
           lists: this.service.lists.facts,
-          problems: this.service.problems,
+          problems: [...this.service.problems, this.#proxyPort.problem].filter(Boolean),
           version,
           stale_store_hosts: this.service.store.staleHosts,
           ...configStatusFields(configStatus()),

@@ -3,14 +3,14 @@
 import { reasonOf } from '../../base/errors.js';
 import { systemEntropy } from '../../platform/crypto/entropy.js';
 import type { Clock } from '../../platform/time/clock.js';
-import type { SharedKey } from '../lists/shared-key.js';
 import type { ProxiedClient } from '../receive/proxied-session.js';
 import { type GreetedLink, NodeLink, type NodeLinkOptions } from './node-link.js';
 import type { NodePool, ProxyNode } from './node-pool.js';
+import type { ProxyKey } from './proxy-key.js';
 import { isLeaving } from './reply.js';
 
 export interface ConnectorOptions {
-  readonly key: Pick<SharedKey, 'bytes'>;
+  readonly key: Pick<ProxyKey, 'current'>;
   readonly pool: NodePool;
   readonly clock: Clock;
   readonly connectTimeoutMs: number;
@@ -58,8 +58,10 @@ export class NodeConnector {
     const { connectTimeoutMs, farTimeoutMs } = this.#options;
     const connectMs = pool.isFar(node) ? farTimeoutMs : connectTimeoutMs;
     const { host, port } = node.facts;
-    const bytes = key.bytes ?? Buffer.alloc(0);
-    return NodeLink.open({ host, port, key: bytes, connectMs, replyMs, clock, ...about }, hello);
+    return NodeLink.open(
+      { host, port, ...key.current, connectMs, replyMs, clock, ...about },
+      hello,
+    );
   }
 
   /** Returns why the node is unhealthy, or null. A node at its client limit counts as healthy. */

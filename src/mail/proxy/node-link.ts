@@ -6,13 +6,14 @@ import { connect, createSecureContext, type TLSSocket } from 'node:tls';
 import { assert } from '../../base/assert.js';
 import { OperationalError, reasonOf } from '../../base/errors.js';
 import type { Clock } from '../../platform/time/clock.js';
-import { PROXY_IDENTITY, PROXY_TLS } from '../receive/adapter/proxy-link.js';
+import { PROXY_TLS } from '../receive/adapter/proxy-link.js';
 import type { ProxiedClient } from '../receive/proxied-session.js';
 import { isLeaving, isOverShare, type NodeReply, ReplyReader } from './reply.js';
 
 export interface NodeLinkOptions {
   readonly host: string;
   readonly port: number;
+  readonly identity: string;
   readonly key: Buffer;
   /** How long the node may take to greet. */
   readonly connectMs: number;
@@ -60,14 +61,14 @@ export class NodeLink {
   #closeError: LinkLostError | null = null;
 
   private constructor(options: NodeLinkOptions) {
-    const { host, port, key, links } = options;
+    const { host, port, identity, key, links } = options;
     this.#options = options;
     links.add(this);
     this.#socket = connect({
       secureContext: LINK_CONTEXT,
       host,
       port,
-      pskCallback: () => ({ psk: key, identity: PROXY_IDENTITY }),
+      pskCallback: () => ({ psk: key, identity }),
       // There is no certificate: the key proves who the node is.
       checkServerIdentity: () => undefined,
     });

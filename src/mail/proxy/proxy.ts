@@ -19,7 +19,6 @@ import {
 import { logReload } from '../../service/reload.js';
 import { json } from '../../service/response.js';
 import { mailKeys } from '../keys.js';
-import { SharedKey } from '../lists/shared-key.js';
 import { openStore } from '../settings/open-store.js';
 import type { MailPort } from '../settings/ports.js';
 import { planStoreReload } from '../settings/store-reload.js';
@@ -32,6 +31,7 @@ import { ProxyListener } from './listener.js';
 import { ProxyMetrics } from './metrics.js';
 import { NodePool, type ProxyNode } from './node-pool.js';
 import { NodeWatch } from './node-watch.js';
+import { ProxyKey } from './proxy-key.js';
 import { type ProxyConfig, proxySettings } from './settings.js';
 
 export interface ProxyParts {
@@ -49,6 +49,7 @@ export class SmtpProxy {
   #config: ProxyConfig;
   readonly #log: Logger;
   readonly #calls: CallPolicy;
+  readonly #key: ProxyKey;
   readonly #pool: NodePool;
   readonly #nodeWatch: NodeWatch;
   readonly #listener: ProxyListener;
@@ -72,7 +73,9 @@ export class SmtpProxy {
       whenDown: 'Store unavailable; using the last known SMTP nodes',
     });
     const store = this.#calls.advisory;
-    const key = new SharedKey(store, mailKeys(config.namespace).proxyKey);
+    const key = new ProxyKey(store, mailKeys(config.namespace).proxyKey, clock);
+    key.useSecrets(config.listSecrets);
+    this.#key = key;
     this.#pool = new NodePool({
       balance: config.balance,
       chooser: parts.chooser,
@@ -150,7 +153,7 @@ export class SmtpProxy {
     this.#log.info('Ready', { smtp, http: this.httpPort, nodes });
   }
 
-  /** Replaces the certificate and store credentials. Returns the changes that need a restart. */
+  /** Replaces the certificate and the secrets. Returns the changes that need a restart. */
   reload({
     config,
     tls,
@@ -158,6 +161,7 @@ export class SmtpProxy {
   }: Pick<ProxyParts, 'config' | 'tls' | 'storeTls'>): readonly string[] {
     const reload = planStoreReload(proxySettings, this.#config, config);
     this.#config = reload.config;
+    this.#key.useSecrets(reload.config.listSecrets);
     // A port with implicit TLS stays open until a restart, and needs a certificate.
     if (tls !== null) this.#listener.tls = tls;
     reload.updateCredentials(this.#calls.store, storeTls);

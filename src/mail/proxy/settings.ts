@@ -9,7 +9,13 @@ const { ratePrefix: _, ...connectionSettings } = storeSettings;
 const { smtpHost, maxMessageBytes, idleTimeoutMs, tlsCert, tlsKey } = mailSettings;
 const { proxyFrom, metricsHost, logLevel, logFormat } = mailSettings;
 
-const RELOADABLE: readonly string[] = [...CREDENTIAL_SETTINGS, 'tlsCert', 'tlsKey', 'logLevel'];
+const RELOADABLE: readonly string[] = [
+  ...CREDENTIAL_SETTINGS,
+  'tlsCert',
+  'tlsKey',
+  'listSecrets',
+  'logLevel',
+];
 
 /** The proxy reloads only `RELOADABLE`, even where a mail node reloads the same setting. */
 function withRestarts<R extends Rows>(rows: R): R {
@@ -47,6 +53,13 @@ export const proxySettings = withRestarts({
   ),
   tlsCert,
   tlsKey,
+  listSecrets: setting(
+    'lists.secret',
+    mailSettings.listSecrets.kind,
+    '',
+    "with the mail nodes' secret, the proxy's key stays out of the store and its backups",
+    { secret: true },
+  ),
   balance: setting(
     'nodes.balance',
     choice(['least-connections', 'round-robin', 'client-address', 'resources']),

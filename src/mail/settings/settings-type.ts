@@ -151,7 +151,7 @@ export interface SharedMailSettings {
     };
   };
   readonly proxy?: {
-    /** Port for helios-proxy; 0: any free port. Default: 0 */
+    /** Port for helios-proxy, open only while one runs; 0: any free port. Default: 0 */
     readonly port?: number | string | undefined;
     /**
      * Where helios-proxy reaches this node. Default: <smtp.host, or the first address of this

@@ -349,9 +349,15 @@ export const mailSettings = {
     '',
     'addresses or networks of reverse proxies that set X-Forwarded-For and X-Forwarded-Proto',
   ),
-  proxyPort: setting('proxy.port', port, '0', 'port for helios-proxy; 0: any free port', {
-    needsRestart: true,
-  }),
+  proxyPort: setting(
+    'proxy.port',
+    port,
+    '0',
+    'port for helios-proxy, open only while one runs; 0: any free port',
+    {
+      needsRestart: true,
+    },
+  ),
   proxyAddress: setting(
     'proxy.address',
     host(),

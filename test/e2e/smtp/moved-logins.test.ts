@@ -9,6 +9,7 @@ import { afterAll, beforeAll, beforeEach, expect, it, onTestFinished } from 'vit
 import { type CustomServerOptions, SharedMail, SmtpReply } from '../../../src/mail/exports.js';
 import { mailKeys } from '../../../src/mail/keys.js';
 import { NodeLink } from '../../../src/mail/proxy/node-link.js';
+import { proxyIdentity } from '../../../src/mail/receive/adapter/proxy-link.js';
 import type { ProxiedClient } from '../../../src/mail/receive/proxied-session.js';
 import { systemClock } from '../../../src/platform/time/clock.js';
 import { type Daemon, END_WITH_PARENT } from '../../harness/daemon.js';
@@ -167,7 +168,7 @@ it('refuses a proxy that gives a user without the account', async () => {
   const link = { host: '127.0.0.1', port: node!.port, key, connectMs: 30_000, replyMs: 30_000 };
   const open = (hello: object) =>
     NodeLink.open(
-      { ...link, clock: systemClock, onData() {}, links: new Set() },
+      { ...link, identity: proxyIdentity(), clock: systemClock, onData() {}, links: new Set() },
       hello as ProxiedClient,
     );
   const hello = {

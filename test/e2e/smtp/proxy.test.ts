@@ -16,7 +16,7 @@ import { type ConnectionOptions, connect as connectTls } from 'node:tls';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import type { SmtpNode } from '../../../src/mail/node/node.js';
 import type { SmtpProxy } from '../../../src/mail/proxy/proxy.js';
-import { PROXY_IDENTITY, PROXY_TLS } from '../../../src/mail/receive/adapter/proxy-link.js';
+import { PROXY_TLS, proxyIdentity } from '../../../src/mail/receive/adapter/proxy-link.js';
 import type { Daemon } from '../../harness/daemon.js';
 import { eventually, sleep } from '../../harness/waiting.js';
 import { largeMessage, queueIdOf, SmtpClient, sendOne } from './client.js';
@@ -154,7 +154,7 @@ describe('helios-proxy', () => {
         socket.on('error', ({ message }) => resolve(message));
       });
     const psk = Buffer.alloc(32);
-    const guess = { pskCallback: () => ({ psk, identity: PROXY_IDENTITY }) };
+    const guess = { pskCallback: () => ({ psk, identity: proxyIdentity() }) };
     const checkServerIdentity = (): undefined => undefined;
     expect(await attempt({ ...PROXY_TLS, ...guess, checkServerIdentity })).toContain('alert');
     expect(await attempt({ rejectUnauthorized: false })).toContain('alert');

@@ -15,6 +15,7 @@ export async function startProxy(
   flags: readonly string[] = [],
   tls: SecureContext | null = null,
   log = silentLogger,
+  clock = systemClock,
 ): Promise<SmtpProxy> {
   const defaults = [`--valkey-url=${urlOf(store)}`, '--metrics-port=0'];
   if (!flags.some((flag) => flag.startsWith('--smtp-ports='))) defaults.push('--smtp-port=0');
@@ -24,7 +25,7 @@ export async function startProxy(
     tls,
     chooser: null,
     storeTls: { ca: undefined, cert: undefined, key: undefined, verify: true },
-    clock: systemClock,
+    clock,
     log,
   });
   await proxy.start();

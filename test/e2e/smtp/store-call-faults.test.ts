@@ -102,6 +102,8 @@ async function run(call = '', fault: CallFault = 'lost request') {
   const prefix = `run${++runCount}:`;
   const [link, hop] = await Promise.all([FaultyLink.open(store.port), startSink()]);
   const yaml = yamlOf(prefix);
+  // The node does not poll, so it must find a proxy's lease when it starts.
+  await (await startProxy(store, [`--store-namespace=${prefix}`])).stop();
   const node = await startNode({
     id: 'mx',
     storeUrl: link.url,
@@ -109,14 +111,20 @@ async function run(call = '', fault: CallFault = 'lost request') {
     yaml,
     clock,
   });
-  const proxy = await startProxy(store, [
-    `--valkey-url=${link.url}`,
-    `--store-namespace=${prefix}`,
-    '--store-command-timeout=30s',
-    '--nodes-connect-timeout=30s',
-    '--nodes-check-interval=10m',
-    '--nodes-affinity=1h',
-  ]);
+  const proxy = await startProxy(
+    store,
+    [
+      `--valkey-url=${link.url}`,
+      `--store-namespace=${prefix}`,
+      '--store-command-timeout=30s',
+      '--nodes-connect-timeout=30s',
+      '--nodes-check-interval=10m',
+      '--nodes-affinity=1h',
+    ],
+    null,
+    undefined,
+    clock,
+  );
   try {
     await waitForNodes(proxy, 1);
     await eventually('the worker is idle', () => link.calls.some((one) => /^bzpopmin/.test(one)));

@@ -186,8 +186,8 @@ it("a mail node with the manual's ACL declares its namespace; the default needs 
   onTestFinished(() => node.stop());
   const expected = ['reserved acme:proxy-key', 'queue acme:{q}:', 'counters acme:grey:'];
   await expect.poll(() => declaredAt(daemon, 'acme:')).toEqual(expect.arrayContaining(expected));
-  // The node replaces the key that another user has planted.
-  await expect.poll(() => ask(daemon.port, 'GET acme:proxy-key')).toMatch(/^(?!abab)\w{64}$/);
+  // The node deletes the key that another user has planted.
+  await expect.poll(() => ask(daemon.port, 'EXISTS acme:proxy-key')).toBe(0);
   const refused = nodeDeclarations('acme:', 'acme-limits:').filter(needsOperator);
   expect(refused).toEqual([]);
   const uncovered = nodeDeclarations('helios:mail:', 'elemta:ratelimit:').filter(

@@ -1,5 +1,6 @@
-// The protocol between helios-proxy and a node. Both authenticate with TLS-PSK, using a key from
-// the store. The proxy sends a ProxiedClient as one line of JSON, followed by ordinary SMTP.
+// The protocol between helios-proxy and a node. Both authenticate with TLS-PSK, using the key of
+// proxy/proxy-key.ts. The proxy sends a ProxiedClient as one line of JSON, followed by ordinary
+// SMTP.
 // The node names the user at the end of its 235 reply. The proxy removes that name, and carries it
 // to the next node. If a node names nobody, the proxy repeats the login on the next node.
 // An extension in the reply to EHLO marks a client that the node trusts. The proxy removes it too.
@@ -8,8 +9,16 @@ import type { ConnectionOptions } from 'node:tls';
 import type { SMTPConnection } from 'smtp-server/lib/smtp-connection.js';
 import type { NamedLogin } from '../proxied-session.js';
 
+/** The prefix of the problem that a node reports about its port. `doctor` matches this text. */
+export const PROXY_PORT_PROBLEM = 'proxy.port is closed';
 export const HELLO_BYTES_MAX = 4_096;
-export const PROXY_IDENTITY = 'helios-proxy';
+/** Stands in the store in place of the key while all proxies derive theirs. */
+export const PROXY_MARKER = 'derived';
+
+/** `secretId` names the lists.secret from which the key is derived. Omit it for the stored key. */
+export function proxyIdentity(secretId?: string): string {
+  return secretId === undefined ? 'helios-proxy' : `helios-proxy ${secretId}`;
+}
 
 /**
  * This PSK cipher needs TLS 1.2 and has forward secrecy. X25519 is several times faster than the

@@ -1,20 +1,28 @@
-// A node's listener for connections from helios-proxy (proxy-link.ts).
+// A node's listener for connections from helios-proxy (proxy-link.ts). It is open only while a
+// proxy runs.
 
 import type { Socket } from 'node:net';
 import { createServer, type Server, type TLSSocket } from 'node:tls';
+import { singleFlight } from '../../../base/async/single-flight.js';
 import { reasonOf } from '../../../base/errors.js';
 import { parseJson } from '../../../base/text/json.js';
 import { StoreUnavailableError } from '../../../client/connection/store.js';
 import type { Logger } from '../../../observe/logger.js';
 import { limitClients } from '../../../platform/network/descriptors.js';
+import { listenOrExplain, withIpv4Fallback } from '../../../platform/network/listen.js';
 import { listenOn, remoteAddressOf } from '../../../platform/network/net.js';
 import type { Clock, Timer } from '../../../platform/time/clock.js';
-import type { SharedKey } from '../../lists/shared-key.js';
 import type { ProxiedClient } from '../proxied-session.js';
-import { HELLO_BYTES_MAX, PROXY_IDENTITY, PROXY_TLS } from './proxy-link.js';
+import { HELLO_BYTES_MAX, PROXY_PORT_PROBLEM, PROXY_TLS } from './proxy-link.js';
+import { POLL_MS, type ProxyPresence } from './proxy-presence.js';
 
 export interface ProxyPortOptions {
-  readonly key: SharedKey;
+  readonly host: string;
+  /** 0: any free port. */
+  readonly port: number;
+  readonly presence: ProxyPresence;
+  /** Called when the port has opened or closed. */
+  readonly onChange: () => void;
   readonly clock: Clock;
   /** Reasons why the node is not ready; empty if it is. */
   readonly unready: () => readonly string[];
@@ -23,7 +31,6 @@ export interface ProxyPortOptions {
 }
 
 const HANDSHAKE_TIMEOUT_MS = 10_000;
-const KEY_REFRESH_MS = 2_000;
 /** Maximum unauthenticated connections. Beyond this, the oldest is closed. */
 const UNAUTHENTICATED_MAX = 200;
 
@@ -32,17 +39,20 @@ export class ProxyPort {
   port = 0;
   readonly #options: ProxyPortOptions;
   readonly #server: Server;
-  #keyRefreshTimer: Timer | null = null;
+  /** Null unless started. */
+  #timer: Timer | null = null;
+  /** Why the port cannot be opened; empty if it can. */
+  problem = '';
   /** Unauthenticated connections by remote address and port, oldest first. */
   readonly #unauthenticated = new Map<string, Socket>();
 
   constructor(options: ProxyPortOptions) {
-    const { key, log } = options;
+    const { presence, log } = options;
     this.#options = options;
     this.#server = createServer({
       ...PROXY_TLS,
       handshakeTimeout: HANDSHAKE_TIMEOUT_MS,
-      pskCallback: (_socket, identity) => (identity === PROXY_IDENTITY ? key.bytes : null),
+      pskCallback: (_socket, identity) => presence.keyOf(identity),
     });
     this.#server.on('connection', (socket: Socket) => this.#trackUnauthenticated(socket));
     limitClients(this.#server);
@@ -50,32 +60,54 @@ export class ProxyPort {
     this.#server.on('tlsClientError', (error) => {
       log.debug('Connection on proxy.port failed', { reason: error.message });
     });
+    this.#server.on('error', ({ message }) => {
+      if (this.port !== 0) log.warn('Listener on proxy.port failed', { reason: message });
+    });
   }
 
-  /** Rejects with the system's error. */
-  async listen(at: { host: string; port: number }): Promise<void> {
-    this.#keyRefreshTimer = this.#options.clock.every(KEY_REFRESH_MS, () => void this.#readKey());
-    void this.#readKey();
-    this.port = (await listenOn(this.#server, at)).port;
-    this.#server.on('error', ({ message }) => {
-      this.#options.log.warn('Listener on proxy.port failed', { reason: message });
+  /** Opens the port at once if a proxy runs, and then rejects with E_LISTEN if it cannot. */
+  async start(): Promise<void> {
+    this.#timer = this.#options.clock.every(POLL_MS, () => {
+      this.#followProxies().catch((error: unknown) => {
+        const what = `${PROXY_PORT_PROBLEM}: ${reasonOf(error)}`;
+        if (what !== this.problem) this.#options.log.error('Needs attention', { what });
+        this.problem = what;
+      });
     });
+    await this.#followProxies();
   }
 
   /** Connections that were accepted stay open. */
   close(): void {
-    this.#keyRefreshTimer?.cancel();
+    this.#timer?.cancel();
+    this.#timer = null;
+    this.#stopListening();
+  }
+
+  #stopListening(): void {
     this.#server.close();
     this.port = 0;
   }
 
-  async #readKey(): Promise<void> {
-    const { key, log } = this.#options;
-    await key.refresh().catch((error: unknown) => {
+  readonly #followProxies = singleFlight(async () => {
+    const { host, port, presence, onChange, log } = this.#options;
+    await presence.poll().catch((error: unknown) => {
       const level = error instanceof StoreUnavailableError ? 'debug' : 'warn';
       log[level]('Failed to read the shared proxy key', { reason: reasonOf(error) });
     });
-  }
+    if (!presence.isRunning) this.problem = '';
+    if (this.#timer === null || presence.isRunning === (this.port !== 0)) return;
+    if (presence.isRunning) {
+      const listener = await listenOrExplain(withIpv4Fallback(host, port), 'helios-proxy', (at) =>
+        listenOn(this.#server, at),
+      );
+      this.port = listener.port;
+      this.problem = '';
+    }
+    if (this.#timer === null || !presence.isRunning) this.#stopListening();
+    log.info(this.port === 0 ? 'Closed proxy.port' : 'Opened proxy.port', { port: this.port });
+    onChange();
+  });
 
   #trackUnauthenticated(socket: Socket): void {
     const name = remoteAddressOf(socket);
@@ -88,6 +120,7 @@ export class ProxyPort {
   /** Reads the handshake line. The proxy sends nothing more until it gets the greeting. */
   #readHandshake(socket: TLSSocket): void {
     this.#unauthenticated.delete(remoteAddressOf(socket));
+    this.#options.presence.noteProxy();
     let text = '';
     const read = (chunk: Buffer): void => {
       text += chunk.toString('latin1');

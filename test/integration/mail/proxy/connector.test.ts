@@ -27,7 +27,7 @@ it('gives a node of another region 10 s to accept a session, and others 2 s', as
   });
   const node = { host: '127.0.0.1', port, weight: 1, load: 0, start: '1', isLeaving: false };
   pool.update(['eu', 'us'].map((region) => ({ ...node, id: region, region })));
-  const key = { bytes: Buffer.alloc(32) };
+  const key = { current: { identity: 'helios-proxy', key: Buffer.alloc(32) } };
   const connector = new NodeConnector({ ...proxyConfigOf(), key, pool, clock });
   const problems = await Promise.all(pool.nodes.map((one) => connector.check(one)));
   expect(problems).toEqual(['no answer within 2000 ms', 'no answer within 10000 ms']);
