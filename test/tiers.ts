@@ -117,6 +117,7 @@ const TABLE: Readonly<Record<string, readonly [Tier, ...Trait[]]>> = {
   'e2e/doctor-failures.': ['long'],
   'e2e/rebalance-under-load.': ['long'],
   'e2e/smtp/idempotency-kills.': ['long'],
+  'e2e/smtp/login-isolation.': ['standard'],
   'e2e/smtp/policy.': ['standard'],
   'e2e/smtp/seeded-isolation.': ['long'],
   'e2e/smtp/server-rules.': ['standard'],

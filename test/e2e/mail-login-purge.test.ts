@@ -97,9 +97,12 @@ it('deletes all data of the login, and none of another', async () => {
   await setUpLogin('bankbank');
   const kept = await keysMentioning('bankbank');
   await setUpLogin('shopshop');
+  // The bounce of this message stays queued.
+  const { messages } = await rig.queue.list({ login: 'shopshop', states: ['failed'] }, 1);
+  expect(await rig.queue.change('delete', [messages[0]!.id])).toEqual([true]);
   const { out, code } = await smtp('logins', 'remove', 'ShopShop', '--purge');
   expect(code).toBe(0);
-  expect(out).toMatch(/3 messages, .* 1 suppression, 1 day .* 1 override, .* 1 pause\.\nBackups /);
+  expect(out).toMatch(/2 messages, .* 1 suppression, 1 day .* 1 override, .* 1 pause\.\nBackups /);
   const sealed = 'helios:mail:{cluster}:lists:sealed';
   expect(await keysMentioning('shopshop')).toEqual([sealed]);
   const fields = (await redis.hkeys(sealed)).filter((field) => field.includes('shopshop'));

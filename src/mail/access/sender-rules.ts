@@ -8,6 +8,8 @@ import { readPath } from '../address/path.js';
 import { registeredDomain } from '../address/registered-domain.js';
 import { tagPrefixes } from '../address/tags.js';
 import { parseAuthors } from '../message/authors.js';
+import type { DkimKeys } from '../message/dkim.js';
+import type { AgentField } from '../message/header-editor.js';
 import { visibleMailboxes } from '../message/visible-mailboxes.js';
 import { SmtpReply } from '../smtp-reply.js';
 
@@ -16,6 +18,8 @@ export interface SenderRule {
   /** An address, `@example.org` for all of a domain, or `*`. */
   readonly sender: string;
 }
+
+export type SigningDomains = Pick<DkimKeys, 'signingDomainOf'>;
 
 export const senderKind: Kind<SenderRule> = kind(
   'user:sender',
@@ -92,6 +96,32 @@ export class SenderRules {
     const isInName = from.flatMap(parsedAuthorsIn).every((one) => this.#isAllowed(user, one));
     const advice = isInName ? '; put a display name in double quotes' : '';
     return new SmtpReply(550, `5.7.1 Sender address rejected: ${what}${advice}`);
+  }
+
+  /**
+   * Forwarded mail may name anybody in Sender and the Resent fields. So they are refused only for a
+   * domain that the node signs for, if the user owns neither the address nor the signing domain.
+   */
+  refuseAgents(
+    user: string,
+    fields: readonly AgentField[],
+    keys: SigningDomains,
+  ): SmtpReply | null {
+    if (!this.#isRestricted(user)) return null;
+    const isForeign = (address: string): boolean => {
+      const signer = address.includes('@') ? keys.signingDomainOf(domainOf(address)) : null;
+      if (signer === null || this.#isAllowed(user, address)) return false;
+      return !this.#owners.get(`@${signer}`)?.has(user);
+    };
+    for (const { name, value } of fields) {
+      if (value.length > FROM_LENGTH_MAX)
+        return new SmtpReply(550, `5.7.1 Sender address rejected: the ${name} field is too long`);
+      const wrong = authorsIn(value).find(isForeign);
+      if (wrong === undefined) continue;
+      const what = `${name}: ${wrong.slice(0, SHOWN_LENGTH_MAX)} is not owned by user ${user}`;
+      return new SmtpReply(550, `5.7.1 Sender address rejected: ${what}`);
+    }
+    return null;
   }
 
   #refuseReturnAddresses(user: string, authors: readonly string[]): SmtpReply | null {

@@ -12,7 +12,7 @@ import { SAVE_FIGURES_EVERY_MS } from '../queue/figure-recorder.js';
 import { KeptMail } from '../queue/kept-mail.js';
 import { deleteLoginCounts } from '../queue/login-counts.js';
 import { deleteLoginPauses } from '../queue/pause-records.js';
-import { MAIL_STATES, QueueControl } from '../queue/queue-control.js';
+import { MAIL_STATES, type MailFilter, QueueControl } from '../queue/queue-control.js';
 import { QueueScan } from '../queue/queue-scan.js';
 import { PurgeTimes } from '../reports/purge-times.js';
 import { type ListAccess, runningNodes } from './list-access.js';
@@ -52,21 +52,28 @@ export async function purgeLogin(access: ListAccess, login: LoginScope): Promise
   };
 }
 
-/** A bounce quotes the failed message, so it is deleted too. */
+/** Also deletes the notices that quote the login's mail, which may outlive their messages. */
 async function deleteMail({ store, namespace, clock }: ListAccess, login: LoginScope) {
   const queue = new QueueControl(store, namespace, clock);
   const kept = new KeptMail(store, namespace, clock);
   let count = 0;
-  let cursor: string | undefined;
-  do {
-    const scan = new QueueScan(MESSAGES_PER_STEP, cursor);
-    const ids = await queue.ids({ login, states: MAIL_STATES }, scan);
+  for await (const ids of idPages(queue, { login })) {
+    // A bounce that 0.13.0 has queued does not name its login.
     const batches = (await kept.copiesOf(ids)).flatMap((copy) => copy?.batches ?? []);
     await queue.erase(batches.map(({ bounce }) => bounce).filter(Boolean));
     count += (await queue.erase(ids)).filter(Boolean).length;
+  }
+  for await (const ids of idPages(queue, { quotedLogin: login })) await queue.erase(ids);
+  return count;
+}
+
+async function* idPages(queue: QueueControl, filter: MailFilter): AsyncGenerator<string[]> {
+  let cursor: string | undefined;
+  do {
+    const scan = new QueueScan(MESSAGES_PER_STEP, cursor);
+    yield await queue.ids({ ...filter, states: MAIL_STATES }, scan);
     cursor = scan.continuation.next;
   } while (cursor !== undefined);
-  return count;
 }
 
 async function deleteLimits(

@@ -5,7 +5,7 @@ import { type LoginScope, NO_LOGIN } from '../address/login-scope.js';
 import { parseAddress } from '../address/mailbox.js';
 import { EVERYBODY } from '../address/suppression-entry.js';
 import { checksSuppressions } from '../lists/followers.js';
-import { mayMatchLogin, unconfirmedLogins } from './known-logins.js';
+import { mayMatchLogin, unconfirmedLogins, unknownLogins } from './known-logins.js';
 import { type ListAccess, markList, runningNodes, warnOfNodes } from './list-access.js';
 
 export function parseAddresses(words: readonly string[]): string[] {
@@ -21,9 +21,8 @@ export function parseAddresses(words: readonly string[]): string[] {
  * account would suppress nothing, and one without its login would suppress too much.
  */
 export async function checkLoginColumn(access: ListAccess, values: readonly LoginScope[]) {
-  const names = values.filter((value) => value !== EVERYBODY && value !== NO_LOGIN);
   const { store, namespace, nodes } = access;
-  const [unknown] = await unconfirmedLogins(store, namespace, nodes, names);
+  const [unknown] = await unconfirmedLogins(store, namespace, nodes, values.filter(isLoginName));
   if (unknown === undefined) return;
   throw new RefusedChangeError(
     'invalid',
@@ -31,6 +30,21 @@ export async function checkLoginColumn(access: ListAccess, values: readonly Logi
       `To ignore the column, use --login ${EVERYBODY} or --login NAME. To keep it, add the ` +
       'login first, or give the file all columns of "export"',
   );
+}
+
+/** An export may be imported before its logins are added, so an unknown login is only named. */
+export async function unknownLoginWarnings(access: ListAccess, values: readonly LoginScope[]) {
+  const { store, namespace, nodes } = access;
+  const unknown = await unknownLogins(store, namespace, nodes, values.filter(isLoginName));
+  return unknown.map(
+    (name) =>
+      `there is no login ${name}, so its rows stop no mail until you add it; ` +
+      'if the login has another name, correct the file and import it again',
+  );
+}
+
+function isLoginName(login: LoginScope): boolean {
+  return login !== EVERYBODY && login !== NO_LOGIN;
 }
 
 /** Refuses entries that could never apply, and warns of the nodes that would not check them. */
@@ -45,9 +59,12 @@ export async function prepareSuppressing(
     const what = 'these addresses would still get mail; nothing was added';
     throw new RefusedChangeError('conflict', `${why}, so ${what}`);
   }
-  const isName = login !== EVERYBODY && login !== NO_LOGIN;
   const { store, namespace, nodes } = access;
-  if (isName && running.length > 0 && !(await mayMatchLogin(store, namespace, nodes, login)))
+  if (
+    isLoginName(login) &&
+    running.length > 0 &&
+    !(await mayMatchLogin(store, namespace, nodes, login))
+  )
     throw new RefusedChangeError('invalid', `there is no login ${login}; nothing was added`);
   warnOfNodes(access, 'lack suppressions.enabled', ignoring);
   await markList(access, 'suppressions');

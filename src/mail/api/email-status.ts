@@ -34,7 +34,7 @@ export function emailStatus(message: MessageHistory): object {
     message_id: `<${messageId}>`,
     created_at: new Date(receivedAt ?? events[0]!.at).toISOString(),
     from,
-    to: recipients.map(({ to }) => to),
+    to: [...new Set(recipients.flatMap(givenAddressesOf))],
     cc: null,
     bcc: null,
     reply_to: null,
@@ -45,6 +45,11 @@ export function emailStatus(message: MessageHistory): object {
     last_event: lastEventOf(recipients),
     ...(tags.length > 0 && { tags: tags.map(([name, value]) => ({ name, value })) }),
   };
+}
+
+/** The target of an alias is private to the operator. */
+function givenAddressesOf({ to, events }: RecipientHistory): readonly string[] {
+  return events.find(({ originalTo }) => originalTo)?.originalTo ?? [to];
 }
 
 /** A suppressed recipient counts only if there is no other. */

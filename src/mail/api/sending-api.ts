@@ -91,7 +91,6 @@ export class SendingApi {
     }
     const [, key] = /^Bearer +(.+)$/i.exec(request.header('authorization') ?? '') ?? [];
     if (key === undefined) throw new SendingError(401, `the API key is missing; ${KEY_FORM}`);
-    // Without a name, the whole key would appear in the log of failed logins.
     if (key.includes(':')) return key;
     throw new SendingError(403, `the API key is invalid; ${KEY_FORM}`, 'invalid_api_key');
   }

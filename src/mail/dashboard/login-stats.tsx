@@ -18,6 +18,8 @@ const countColumns: readonly TableColumn<LoginCounts>[] = [
   { name: 'Deferred', kind: 'number', cell: ({ deferred }) => count(deferred) },
   { name: 'Bounced', kind: 'number', cell: ({ bounced }) => count(bounced) },
   { name: 'Complained', kind: 'number', cell: ({ complained }) => count(complained) },
+  { name: 'Blocked', kind: 'number', cell: ({ blocked }) => count(blocked) },
+  { name: 'Expired', kind: 'number', cell: ({ expired }) => count(expired) },
 ];
 
 const noMail = <Empty icon="mail" title="No mail in the last 30 days" />;

@@ -15,6 +15,7 @@ import { destinationOfGroup } from '../queue/destination-names.js';
 import { optOutEvents } from '../queue/entry-events.js';
 import { LeaseLostError } from '../queue/lease-check.js';
 import { type Failures, factsFor, type MessageFacts, type QueuedMessage } from '../queue/queue.js';
+import { blameOf } from '../reply-causes.js';
 import { type LoggedAttempt, logAttempt } from '../telemetry/mail-log.js';
 import { type AttemptParts, DeliveryAttempt, notOffered } from './attempt.js';
 import { attemptEvents, deferralDigest, mentionsReason } from './attempt-events.js';
@@ -30,7 +31,7 @@ import {
   outcomeOf,
   untriedOutcome,
 } from './outcome.js';
-import { isRejected } from './replies/refusal.js';
+import { isRejected, type RecipientRefusal } from './replies/refusal.js';
 import type { Routing } from './routing/routing.js';
 import type { Deferral, Scheduler } from './scheduling/scheduler.js';
 import type { SentTo } from './smtp/answers.js';
@@ -63,6 +64,12 @@ const LOGIN_HELD = { pauseMs: 0, reason: '4.7.0 the login is disabled, and its m
 /** The jobs of one lease request share a token. */
 function leaseKeyOf({ id, token }: Job): string {
   return `${token} ${id}`;
+}
+
+/** A failure counts as a bounce of its login unless the cause is the operator's source address. */
+function countedAs(failure: RecipientRefusal): 'bounced' | 'blocked' | 'expired' {
+  if (failure.isOverBudget) return 'expired';
+  return failure.isBlockedEverywhere || blameOf(failure) === 'address' ? 'blocked' : 'bounced';
 }
 
 export class Delivery {
@@ -264,8 +271,7 @@ export class Delivery {
     if (message.facts.isResent)
       figures.logins.note(message.facts, 'sent', outcome.delivered.length + outcome.failed.length);
     figures.logins.noteEach(message.facts, 'delivered', outcome.delivered);
-    const bounced = outcome.failed.filter(({ isOverBudget }) => !isOverBudget);
-    figures.logins.note(message.facts, 'bounced', bounced.length);
+    for (const failure of outcome.failed) figures.logins.note(message.facts, countedAs(failure), 1);
     if (message.attempt === 1)
       figures.logins.note(message.facts, 'deferred', outcome.deferred.length);
   }

@@ -76,6 +76,7 @@ export async function noticeFor(
     notices.every(({ action }) => action === 'failed') && usesWebhook(parts, original.facts);
   const facts = {
     ...bounce.facts,
+    ...(original.facts.user && { quotedLogin: loginScopeOf(original.facts.user) }),
     ...(signature !== null && { signature }),
     ...(waits && { awaitedEvents: new Set(outcome.failed.map((one) => one.to)).size }),
   };

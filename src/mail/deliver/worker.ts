@@ -250,12 +250,12 @@ export class DeliveryWorker {
 
   /** Counts a late bounce or a complaint for its login and its destination. Never rejects. */
   async noteReport(event: MailEventData): Promise<void> {
-    const { type, queueId, user, from, to, feedbackType } = event;
+    const { type, queueId, user, from, to, feedbackType, cause } = event;
     if (feedbackType === 'not-spam' || feedbackType === 'auth-failure') return;
     const { queue, routing, clock } = this.#options;
     const message = { user, receivedAt: timeOfQueueId(queueId), isOwn: true };
     if (type === 'complained') queue.figures.logins.noteEach(message, type, [to]);
-    else queue.figures.logins.note(message, 'bounced', 1);
+    else queue.figures.logins.note(message, cause === 'client address' ? 'blocked' : 'bounced', 1);
     const destination = await this.#scheduler.nameOf(routing.destinationOf(to, from));
     queue.figures.note(type === 'complained' ? 'complaints' : 'failed', destination, clock.now());
     // A stopped worker has no timer for this.

@@ -19,7 +19,9 @@ export function limitReachedReply(limit: Limit, subject: string, retryMs: number
   // A concurrency limit has no predictable retry time.
   const isUnknown = limit.of === 'open-connections';
   const again = isUnknown ? 'later' : `in ${Math.ceil(retryMs / 1_000)} s`;
-  const text = `${enhanced} Limit for ${subject} reached (${formatRate(limit)}), try again ${again}`;
+  // The name would tell whether the user exists, because an unknown one is counted by its digest.
+  const who = limit.of === 'failed-logins' && limit.by === 'user' ? 'this user' : subject;
+  const text = `${enhanced} Limit for ${who} reached (${formatRate(limit)}), try again ${again}`;
   return new LimitReply(code, text, isUnknown ? 0 : retryMs);
 }
 

@@ -3,7 +3,8 @@
 
 import type { Clock } from '../../platform/time/clock.js';
 import { type AuthUser, foldCase, UserList } from '../access/auth.js';
-import { type SenderRule, SenderRules } from '../access/sender-rules.js';
+import { type SenderRule, SenderRules, type SigningDomains } from '../access/sender-rules.js';
+import type { AgentField } from '../message/header-editor.js';
 import type { Hashing } from '../platform/hashing.js';
 import { SmtpReply } from '../smtp-reply.js';
 import type { ListCache } from './list-cache.js';
@@ -14,6 +15,9 @@ export type LoginProof =
   | { readonly by: 'password'; readonly user: string; readonly digest: string }
   /** On another node, before helios-proxy moved the session. */
   | { readonly by: 'proxy'; readonly user: string; readonly at: number };
+
+/** `disabled`: the password is correct, but its login is disabled. */
+export type PasswordVerdict = 'correct' | 'wrong' | 'disabled';
 
 export interface FileLogins {
   readonly authUsers: readonly AuthUser[];
@@ -61,6 +65,10 @@ export class MergedLogins {
     return this.#fileUsers.has(name);
   }
 
+  has(name: string): boolean {
+    return this.isInFiles(name) || this.#cache?.logins.has(foldCase(name)) === true;
+  }
+
   resolve(name: string): string {
     return this.#storedLogin(name)?.name ?? this.#fileUsers.resolve(name);
   }
@@ -71,13 +79,16 @@ export class MergedLogins {
     return this.#cache.store.sealer.fingerprint(fingerprint);
   }
 
-  async accepts(name: string, password: string, client: string): Promise<boolean | null> {
+  /** Null if too many other logins are waiting. */
+  async check(name: string, password: string, client: string): Promise<PasswordVerdict | null> {
     const stored = this.#storedLogin(name);
     // A wrong password falls through, so it takes as long as an unknown name.
     const isCorrect =
       (stored !== null && hasPassword(stored, passwordDigest(password), this.#clock.now())) ||
       (await this.#fileUsers.accepts(name, password, client));
-    return isCorrect && !this.#isDisabled(name);
+    if (isCorrect === null) return null;
+    if (!isCorrect) return 'wrong';
+    return this.#isDisabled(name) ? 'disabled' : 'correct';
   }
 
   /** A temporary error if the state of the login is unknown. It must not count as a wrong guess. */
@@ -114,6 +125,14 @@ export class MergedLogins {
 
   refuseAuthors(user: string, from: readonly string[]): SmtpReply | null {
     return this.#rulesOf(user).refuseAuthors(user, from);
+  }
+
+  refuseAgents(
+    user: string,
+    fields: readonly AgentField[],
+    keys: SigningDomains,
+  ): SmtpReply | null {
+    return this.#rulesOf(user).refuseAgents(user, fields, keys);
   }
 
   /** smtp.auth.senders applies to a stored login only if it names that login. */

@@ -55,10 +55,10 @@ export class SuppressionGuard {
     return [this.#lookupProblem, isRecent ? text : ''].filter(Boolean);
   }
 
-  /** `user` is empty without a login. */
-  async refusal(recipient: string, user: string): Promise<SmtpReply | null> {
+  /** `user` is empty without a login. The reason is omitted for an alias, since it may name the target. */
+  async refusal(recipient: string, user: string, isAliasTarget = false): Promise<SmtpReply | null> {
     const entry = await this.#lookUp(recipient, user);
-    return entry && replyFor(entry);
+    return entry && replyFor(isAliasTarget ? { ...entry, reason: '' } : entry);
   }
 
   /**

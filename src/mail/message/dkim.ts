@@ -77,6 +77,12 @@ export class DkimKeys {
     return this.#find(domain) !== undefined;
   }
 
+  /** The domain itself, or the parent whose keys sign for it. Null if there are no keys. */
+  signingDomainOf(domain: string): string | null {
+    const keys = this.#find(domain);
+    return keys === undefined ? null : (keys !== 'unavailable' && keys[0]?.domain) || domain;
+  }
+
   /** The keys of the domain or its nearest parent. For the same name, files take precedence. */
   #find(domain: string): ReturnType<StoredDkimKeys['keysOf']> {
     for (let name = domain; ; name = name.slice(name.indexOf('.') + 1)) {

@@ -16,6 +16,7 @@ const HEADER_TOO_LARGE = new SmtpReply(
 /** A longer field with addresses is passed on unchanged. */
 const AUTHOR_BYTES_MAX = 1_000;
 const AUTHOR_FIELDS = ['from', 'sender', 'reply-to'];
+const AGENT_FIELDS = ['sender', 'resent-from', 'resent-sender'];
 const RECIPIENT_FIELDS = ['to', 'cc'];
 /** A line without a colon in this many bytes is not a header field. */
 const NAME_BYTES_MAX = 1_000;
@@ -27,12 +28,19 @@ const MBOX_LINE = /^>*From /;
 const EMPTY_LINE = Buffer.from('\r\n');
 const EMPTY: Buffer = Buffer.alloc(0);
 
+/** A field that names who sends the message on behalf of its author. */
+export interface AgentField {
+  readonly name: string;
+  readonly value: string;
+}
+
 export interface HeaderFacts {
   /** The names of all fields, in lower case. */
   readonly names: ReadonlySet<string>;
   readonly received: number;
   /** The value of each From field. */
   readonly from: readonly string[];
+  readonly agents: readonly AgentField[];
 }
 
 export interface HeaderRules {
@@ -61,6 +69,7 @@ export class HeaderEditor {
   readonly #rules: HeaderRules;
   readonly #fieldNames = new Set<string>();
   readonly #fromFields: string[] = [];
+  readonly #agentFields: string[] = [];
   readonly #capturedFields = new Map<string, string>();
   #isCapturing = false;
   #receivedCount = 0;
@@ -87,8 +96,7 @@ export class HeaderEditor {
   fieldValue(name: (typeof CAPTURED_FIELDS)[number]): string | null {
     const field = this.#capturedFields.get(name);
     if (field === undefined) return null;
-    const value = Buffer.from(field.slice(field.indexOf(':') + 1), 'latin1').toString();
-    return value.replaceAll('\r\n', '').trim();
+    return valueIn(field).replaceAll('\r\n', '').trim();
   }
 
   /** Throws SmtpReply if the header is too large. */
@@ -110,7 +118,8 @@ export class HeaderEditor {
       if (!this.#isMidLine && !this.#acceptHeaderLine(line))
         return this.#endHeader(kept, bytes.subarray(from));
       this.#count(line);
-      if (this.#currentField === 'from') this.#appendToFrom(line);
+      if (this.#currentField === 'from') appendToLast(this.#fromFields, line);
+      if (AGENT_FIELDS.includes(this.#currentField)) appendToLast(this.#agentFields, line);
       if (this.#isCapturing) this.#capture(line);
       kept.push(this.#outputFor(line, startsField));
       this.#isMidLine = lf < 0;
@@ -165,6 +174,7 @@ export class HeaderEditor {
     this.#fieldNames.add(name);
     if (name === 'received') this.#receivedCount += 1;
     if (name === 'from') this.#fromFields.push('');
+    if (AGENT_FIELDS.includes(name)) this.#agentFields.push('');
     if (this.#rules.authorDomain !== undefined && AUTHOR_FIELDS.includes(name))
       this.#heldField = '';
     if (this.#rules.recipientDomain !== undefined && RECIPIENT_FIELDS.includes(name))
@@ -194,20 +204,16 @@ export class HeaderEditor {
     this.#capturedFields.set(this.#currentField, text + more);
   }
 
-  #appendToFrom(line: Buffer): void {
-    const text = this.#fromFields.pop() ?? '';
-    this.#fromFields.push(text.length < FROM_BYTES_MAX ? text + line.toString('latin1') : text);
-  }
-
   #endHeader(kept: readonly Buffer[], rest: Buffer): SplitChunk {
     this.#isHeaderDone = true;
-    const from = this.#fromFields.map((text) =>
-      Buffer.from(text.slice(text.indexOf(':') + 1), 'latin1').toString(),
-    );
     const added = this.#rules.added({
       names: this.#fieldNames,
       received: this.#receivedCount,
-      from,
+      from: this.#fromFields.map(valueIn),
+      agents: this.#agentFields.map((field) => ({
+        name: FIELD_NAME.exec(field)![1]!,
+        value: valueIn(field),
+      })),
     });
     const header = Buffer.concat([...kept, Buffer.from(added), EMPTY_LINE]);
     // No header field followed, so the supposed mbox separator was the first line of the body.
@@ -217,4 +223,14 @@ export class HeaderEditor {
     const isSeparated = rest.subarray(0, EMPTY_LINE.length).equals(EMPTY_LINE);
     return { header, text: isSeparated ? rest.subarray(EMPTY_LINE.length) : rest };
   }
+}
+
+function appendToLast(fields: string[], line: Buffer): void {
+  const text = fields.pop() ?? '';
+  fields.push(text.length < FROM_BYTES_MAX ? text + line.toString('latin1') : text);
+}
+
+/** `field` is decoded as latin1, and its value as UTF-8. */
+function valueIn(field: string): string {
+  return Buffer.from(field.slice(field.indexOf(':') + 1), 'latin1').toString();
 }

@@ -19,7 +19,16 @@ type Commands = Pick<JobStore, 'command' | 'clock'>;
 
 const countLogins = script('logins_count', lua.countLogins);
 
-export const LOGIN_OUTCOMES = ['sent', 'delivered', 'deferred', 'bounced', 'complained'] as const;
+/** Nodes of 0.13.0 know the first five, and reset the others in each row that they save. */
+export const LOGIN_OUTCOMES = [
+  'sent',
+  'delivered',
+  'deferred',
+  'bounced',
+  'complained',
+  'blocked',
+  'expired',
+] as const;
 export const COUNTED_DAYS = 30;
 /** Only `doctor` reads the counts by provider. */
 export const JUDGED_DAYS = 7;
@@ -254,7 +263,6 @@ function sumOf(days: readonly LoginCounts[]): LoginCounts {
 }
 
 function countsFrom(countOf: (outcome: keyof LoginCounts, at: number) => number): LoginCounts {
-  const counts = { sent: 0, delivered: 0, deferred: 0, bounced: 0, complained: 0 };
-  for (const [at, outcome] of LOGIN_OUTCOMES.entries()) counts[outcome] = countOf(outcome, at);
-  return counts;
+  const entries = LOGIN_OUTCOMES.map((outcome, at) => [outcome, countOf(outcome, at)]);
+  return Object.fromEntries(entries);
 }

@@ -144,13 +144,18 @@ export interface DestinationPage extends DestinationOverview {
   readonly destinations: readonly DestinationStatus[];
 }
 
-/** Counts of recipients. `deferred` counts a recipient once, and `bounced` includes expired mail. */
+/** Counts of recipients. `deferred` counts a recipient once. */
 export interface LoginCounts {
   readonly sent: number;
   readonly delivered: number;
   readonly deferred: number;
+  /** All failures but `blocked` and `expired`, which are not the sender's fault. */
   readonly bounced: number;
   readonly complained: number;
+  /** Failed because the server refused the node's source address. */
+  readonly blocked: number;
+  /** Expired behind a warm-up budget. */
+  readonly expired: number;
 }
 
 /** The totals of one login. */

@@ -76,6 +76,8 @@ export interface MailFilter extends MessageFilter {
   readonly unreported?: boolean;
   /** With `unreported`: only the recipients to whom a resend may deliver. */
   readonly resendable?: boolean;
+  /** Only the notices that quote mail of this login. */
+  readonly quotedLogin?: string;
   /** Only these messages. */
   readonly ids?: readonly string[];
 }
@@ -493,6 +495,8 @@ export class QueueControl {
       yield entries.filter((entry, at) => {
         // The login of a damaged message is unknown.
         if (filter.login !== undefined && contents[at] === null) return false;
+        if (filter.quotedLogin && filter.quotedLogin !== contents[at]?.facts.quotedLogin)
+          return false;
         if (filter.unreported && !entry.kept?.isUnreported) return false;
         return now - entry.receivedAt >= (filter.olderThanMs ?? 0) && matches(entry);
       });

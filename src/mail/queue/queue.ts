@@ -75,6 +75,8 @@ export interface MessageFacts extends ReceivedMessage {
   readonly lastDeferral?: string;
   /** The job whose copy is kept until this bounce is delivered. */
   readonly bounceOf?: string;
+  /** The login whose message this notice quotes. Absent in notices of 0.13.0 and earlier. */
+  readonly quotedLogin?: string;
   /** This bounce is cancelled once webhooks have acknowledged this many events (waiting-bounces.ts). */
   readonly awaitedEvents?: number;
   /** The sources of the nodes whose address the destination has refused (DeliveringNode). */

@@ -23,7 +23,7 @@ import { SmtpReply } from '../smtp-reply.js';
 import type { ConnectionCharge, TransactionCharges } from './charges.js';
 import type { ClientNames } from './client-names.js';
 import { EarlyCheck } from './early-check.js';
-import { PendingLogins } from './pending-logins.js';
+import { DISABLED_LOGIN, PendingLogins, WRONG_PASSWORD } from './pending-logins.js';
 import type { ProxiedClient } from './proxied-session.js';
 
 export interface ClientIdentity {
@@ -60,6 +60,7 @@ export interface AdmissionOptions {
   readonly log: Logger;
 }
 
+const UNKNOWN_USER = '(unknown)';
 const CONNECTION_EVENTS: readonly Counted[] = ['connections', 'open-connections'];
 
 /**
@@ -130,35 +131,49 @@ export class ClientAdmission {
     return this.#options.users.resolve(name);
   }
 
-  /** Runs `check` within the limit of failed logins. Resolves with the user or the refusal. */
+  /** The name of a failed login for the log. An unknown name may be a misplaced password. */
+  loggedUser(name: string): string {
+    return this.#options.users.has(name) ? name : UNKNOWN_USER;
+  }
+
+  /**
+   * Runs `check` within the limit of failed logins. Resolves with the user or the refusal.
+   * `isCustom`: a program's `onAuth` decides, and has users that the node does not know.
+   */
   async login(
     client: string,
     name: string,
     password: string,
     check: () => Promise<string | SmtpReply>,
+    isCustom = false,
   ): Promise<string | SmtpReply> {
     const { users } = this.#options;
     const unavailable = users.refuseLogin(name);
     if (unavailable !== null) return unavailable;
     // A device that repeats an outdated password makes one guess.
     const guess = users.fingerprint(name, password);
+    // A limit by user puts the name into the store and the log, so an unknown one gets a digest.
+    const user = isCustom || users.has(name) ? name : users.fingerprint(name, '');
     const charge = (): Promise<Receipt> =>
-      this.#charge(['failed-logins'], { client, user: name }, 1, { nameOf: () => guess });
+      this.#charge(['failed-logins'], { client, user }, 1, { nameOf: () => guess });
     return this.#withLoginsOf(client, (logins) => logins.attempt(guess, charge, check));
   }
 
   /** Null if the password is correct. Call it only from the `check` of login(). */
   async checkPassword(client: string, name: string, password: string): Promise<SmtpReply | null> {
     const { users, log } = this.#options;
-    const isCorrect = await this.#withLoginsOf(client, ({ hashing }) =>
-      hashing(() => users.accepts(name, password, client)),
+    const verdict = await this.#withLoginsOf(client, ({ hashing }) =>
+      hashing(() => users.check(name, password, client)),
     ).catch((error: unknown) => {
-      log.error('Password verification failed', { user: name, reason: reasonOf(error) });
+      log.error('Password verification failed', {
+        user: this.loggedUser(name),
+        reason: reasonOf(error),
+      });
       return null;
     });
-    if (isCorrect === null)
+    if (verdict === null)
       return new SmtpReply(454, '4.7.0 Too many concurrent logins, try again later');
-    return isCorrect ? null : new SmtpReply(535, '5.7.8 User name or password is wrong');
+    return { correct: null, wrong: WRONG_PASSWORD, disabled: DISABLED_LOGIN }[verdict];
   }
 
   /** The addresses of an IPv6 network share a limit, so their logins must wait for each other. */
@@ -256,7 +271,7 @@ export class ClientAdmission {
     const denied =
       relay.refusal(client, user, to) ?? (targets === null ? recipients.unlisted(to) : null);
     if (denied !== null && !isPublic) return denied;
-    if (this.isOwn(visitor)) return this.#suppression(targets ?? [to], user);
+    if (this.isOwn(visitor)) return this.#suppression(to, targets, user);
     if (this.#isAllowed(client, domainOf(from))) return null;
     return (await dnsLists.refusal(client)) ?? this.#checkGreylist(client, from, to);
   }
@@ -267,10 +282,14 @@ export class ClientAdmission {
   }
 
   /** An alias is refused only if all its targets are suppressed. None is dropped silently. */
-  async #suppression(mailboxes: readonly string[], user: string): Promise<SmtpReply | null> {
+  async #suppression(
+    to: string,
+    targets: readonly string[] | null,
+    user: string,
+  ): Promise<SmtpReply | null> {
     let refusal: SmtpReply | null = null;
-    for (const mailbox of mailboxes) {
-      refusal = (await this.#options.suppressions?.refusal(mailbox, user)) ?? null;
+    for (const mailbox of targets ?? [to]) {
+      refusal = (await this.#options.suppressions?.refusal(mailbox, user, mailbox !== to)) ?? null;
       if (refusal === null) break;
     }
     return refusal;

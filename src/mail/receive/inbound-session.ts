@@ -160,14 +160,20 @@ export class InboundSession implements TransactionOwner {
     };
     const check = async (): Promise<string | SmtpReply> =>
       (await customLogin?.(checkPassword)) ?? checkPassword(username, password);
-    const login = await admission.login(link.address, user, password, check);
+    const isCustom = customLogin !== undefined;
+    const login = await admission.login(link.address, user, password, check, isCustom);
     if (!(login instanceof SmtpReply)) {
       this.#loginProof = proof;
       this.#listing?.update({ user: login, tls: link.isSecure });
       this.#charge.noteLogin();
       return login;
     }
-    logFailedLogin(log, { ...loggedClient(link), method, user, reason: login.message });
+    logFailedLogin(log, {
+      ...loggedClient(link),
+      method,
+      user: admission.loggedUser(user),
+      reason: login.message,
+    });
     this.#authFailures += 1;
     return this.#countRefusal(this.#authFailures >= AUTH_FAILURES_MAX ? TOO_MANY_LOGINS : login);
   }

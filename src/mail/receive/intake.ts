@@ -66,8 +66,11 @@ export type MessageOrigin = Omit<MessageFacts, 'sizeBytes' | 'receivedAt'> & {
   readonly isOwn: boolean;
   /** Replaces the envelope sender of own mail on delivery, unless a rewrite rule does. */
   readonly returnPath?: string | undefined;
-  /** Checks the From fields against the sender rules. */
-  readonly refuseAuthors: (from: readonly string[]) => SmtpReply | null;
+  /** Checks the From, Sender and Resent fields against the sender rules. */
+  readonly refuseAuthors: (
+    from: readonly string[],
+    agents: HeaderFacts['agents'],
+  ) => SmtpReply | null;
 };
 
 /** The bytes after DATA, without dot-stuffing and without the final dot. */
@@ -313,7 +316,10 @@ class MessageWriter {
     // Without a From field, the envelope sender becomes the author.
     const { from: sender } = this.#origin.envelope;
     const isImplied = facts.from.length === 0 && sender !== '';
-    const refusal = this.#origin.refuseAuthors(isImplied ? [`<${sender}>`] : facts.from);
+    const refusal = this.#origin.refuseAuthors(
+      isImplied ? [`<${sender}>`] : facts.from,
+      facts.agents,
+    );
     if (refusal !== null) throw refusal;
   }
 

@@ -6,6 +6,10 @@ import { concurrencyLimit } from '../../base/async/concurrency-limit.js';
 import type { Receipt } from '../limits/limits.js';
 import { SmtpReply } from '../smtp-reply.js';
 
+export const WRONG_PASSWORD = new SmtpReply(535, '5.7.8 User name or password is wrong');
+/** Reads the same, but does not count: a client with the correct password is not guessing. */
+export const DISABLED_LOGIN = new SmtpReply(535, WRONG_PASSWORD.message);
+
 /** The running checks of one name and password, which share a charge. */
 interface Guess {
   readonly receipt: Receipt;
@@ -35,7 +39,7 @@ export class PendingLogins {
     if (guess instanceof SmtpReply) return guess;
     try {
       const result = await check();
-      if (!(result instanceof SmtpReply)) guess.isRight = true;
+      if (!(result instanceof SmtpReply) || result === DISABLED_LOGIN) guess.isRight = true;
       // A temporary refusal says nothing about the password.
       else if (result.responseCode >= 500) guess.isWrong = true;
       return result;

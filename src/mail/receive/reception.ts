@@ -32,7 +32,7 @@ export interface ReceptionOptions {
   readonly returnedMail: ReturnedMail;
   readonly returnAddresses: ReturnAddresses;
   readonly aliases: RecipientAliases;
-  readonly lists: Pick<SharedLists, 'ensureLoaded' | 'logins'>;
+  readonly lists: Pick<SharedLists, 'ensureLoaded' | 'logins' | 'dkim'>;
   readonly hiddenProxies: HiddenProxies;
   readonly store: StoreCalls;
   readonly limits: RateLimits;

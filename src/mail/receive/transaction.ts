@@ -307,7 +307,9 @@ export class InboundTransaction {
       protocol: link.protocol,
       isOwn,
       returnPath: isOwn ? returnPathOf(config, submission) : undefined,
-      refuseAuthors: (authors) => lists.logins.refuseAuthors(user, authors),
+      refuseAuthors: (authors, agents) =>
+        lists.logins.refuseAuthors(user, authors) ??
+        lists.logins.refuseAgents(user, agents, lists.dkim),
       ...(proxied !== null && { once: proxied.messageKey(link.transactionNumber) }),
     };
   }

@@ -55,6 +55,18 @@ it('refuses only the login of an entry, and shows each login its own reason', as
   expect(await sendOne(node.smtpPort, { to: ['dan@b.test'] })).toMatch(/^550 .*cron/);
 });
 
+it('imports the rows of an unknown login, and names that login', async () => {
+  const file = join(temporaryDirectory(), 'list.csv');
+  await rig.smtp('logins add Digest --senders any');
+  const rows = ['newsletter', 'DIGEST', ':none', ''].map(
+    (login) => `joe@b.test,manual,,,r,${login}`,
+  );
+  writeFileSync(file, ['address,source,added,expires,reason,login', ...rows].join('\n'));
+  const { code, out, error } = await rig.cli(`smtp suppressions import ${file}`);
+  expect([code, out]).toEqual([0, expect.stringContaining('Added 4 suppressions')]);
+  expect(error.match(/no login \S+/g)).toEqual(['no login newsletter,']);
+});
+
 it('lists, exports, imports and removes by login', async () => {
   for (const login of ['news', 'shop', EVERYBODY])
     await rig.smtp(`suppressions add ann@b.test --login ${login} --reason r`);

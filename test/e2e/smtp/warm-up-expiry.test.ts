@@ -11,7 +11,7 @@ useOutboundRig((opened) => {
   rig = opened;
 });
 
-it('does not count the expired mail as bounces of its login', async () => {
+it('counts the mail as expired, and not as bounces of its login', async () => {
   const provider = await rig.provider();
   const pools = 'pools: [{ name: new, address: 127.0.0.1, helo: out.example, warm_up: true }]';
   const route = `{ sender: ann@example.org, host: "${provider.address}", pool: new }`;
@@ -22,5 +22,5 @@ it('does not count the expired mail as bounces of its login', async () => {
   const { queue, calls } = rig.nodes[0]!.service;
   await queue.figures.save();
   const { logins } = await readLoginStats(calls.waiting, 'helios:mail:');
-  expect(logins).toMatchObject([{ sent: 8, delivered: 5, bounced: 0 }]);
+  expect(logins).toMatchObject([{ sent: 8, delivered: 5, bounced: 0, expired: 3 }]);
 });

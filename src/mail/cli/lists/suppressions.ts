@@ -20,7 +20,12 @@ import { table } from '../../../cli/frame/table.js';
 import { checkedBy, oneOf, wholeNumber } from '../../../cli/frame/values.js';
 import { NO_LOGIN, parseLoginScope } from '../../address/login-scope.js';
 import { EVERYBODY, SUPPRESSION_SOURCES } from '../../address/suppression-entry.js';
-import { checkLoginColumn, parseAddresses, prepareSuppressing } from '../../admin/suppressions.js';
+import {
+  checkLoginColumn,
+  parseAddresses,
+  prepareSuppressing,
+  unknownLoginWarnings,
+} from '../../admin/suppressions.js';
 import { parseQueryTime } from '../../history/query.js';
 import { formatWarnings } from '../../list-file.js';
 import type { Suppression } from '../../list-types.js';
@@ -184,8 +189,15 @@ async function importFile({ session, args: [path = ''], given }: CliCall) {
     session.terminal.error(`${path}: ${warning}`);
   if (file.entries.length + file.ignored.expired + file.ignored.marketing === 0)
     throw new CliError(`${path} has no addresses`);
-  if (given.login === undefined && file.unprovenLogins.size > 0)
-    await checkLoginColumn(await openAccess(session, given), [...file.unprovenLogins]);
+  const logins = new Set(file.entries.flatMap(({ login }) => login ?? []));
+  if (given.login === undefined && logins.size > 0) {
+    const access = await openAccess(session, given);
+    await checkLoginColumn(access, [...file.unprovenLogins]);
+    for (const warning of await unknownLoginWarnings(access, [...logins])) {
+      session.terminal.error(`${path}: ${warning}`);
+      file.warnings.push(warning);
+    }
+  }
   return addEntries(session, file, 'import', given);
 }
 

@@ -141,3 +141,32 @@ describe('a return domain in From', () => {
     expect(checked.refuseAuthors('app', [`Billing <${author}>`]) === null).toBe(isAllowed);
   });
 });
+
+describe('Sender and the Resent fields', () => {
+  const keys = {
+    signingDomainOf: (domain: string) =>
+      ['example.org', 'xn--bung-zra.test'].find((key) => `.${domain}`.endsWith(`.${key}`)) ?? null,
+  };
+  const refusal = (user: string, value: string) =>
+    senders.refuseAgents(user, [{ name: 'Sender', value }], keys)?.message ?? null;
+
+  it.each([
+    ['ann', 'Ann <ann+lists@example.org>'],
+    ['ann', 'bounces@lists.übung.test'],
+    ['ann', 'somebody@elsewhere.test'],
+    ['ann', 'Cron Daemon'],
+    ['app', 'boss@example.org'],
+    ['', 'boss@example.org'],
+  ])('let user "%s" name %s', (user, value) => {
+    expect(refusal(user, value)).toBeNull();
+  });
+
+  it.each([
+    'boss@example.org',
+    'boss@mail.EXAMPLE.org',
+    'somebody@elsewhere.test, Boss <boss@example.org>',
+    `${' '.repeat(20_000)}boss@example.org`,
+  ])("refuse another's address in a signed domain (%#)", (value) => {
+    expect(refusal('ann', value)).toMatch(/^5\.7\.1 Sender address rejected: .*Sender/);
+  });
+});

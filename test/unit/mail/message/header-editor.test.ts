@@ -67,11 +67,15 @@ describe.each([1, 2, 7, 1_000_000])('a message in chunks of %d', (chunkBytes) =>
   it('has its header fields reported', () => {
     const from = 'From: J\xc3\xbcrgen\r\n <j@x.test>\r\n';
     const trace = 'Received: a\r\n b\r\nRECEIVED: c\r\n';
-    const { facts } = edit(`${trace}${from}Message-ID : <a>\r\n\r\nDate: no\r\n`, chunkBytes);
+    const { facts } = edit(
+      `${trace}${from}SENDER :\r\n s@x.test\r\nMessage-ID : <a>\r\n\r\nDate: no\r\n`,
+      chunkBytes,
+    );
     expect(facts).toEqual({
-      names: new Set(['received', 'from', 'message-id']),
+      names: new Set(['received', 'from', 'sender', 'message-id']),
       received: 2,
       from: [' Jürgen\r\n <j@x.test>\r\n'],
+      agents: [{ name: 'SENDER', value: '\r\n s@x.test\r\n' }],
     });
   });
 });
