@@ -20,10 +20,11 @@ const CONCURRENT_RUNS = 4;
 const ATTEMPTS_MAX = 10;
 /**
  * Keys whose presence depends on timing. Affinity is a hint, which a fault may lose. So are the
- * destinations' latest figures, which a stopping node tries to save only once.
+ * destinations' latest figures, which a stopping node tries to save only once. The proxy's key
+ * expires.
  */
 const BOOKKEEPING =
-  /^affinity|\{cluster\}|:(?:step|wake|workers|wanted|lanes|figures|figure-expiry)$|:logins:/;
+  /^affinity|^proxy-key|\{cluster\}|:(?:step|wake|workers|wanted|lanes|figures|figure-expiry)$|:logins:/;
 /** These calls get every fault. The simulator covers the others, so each gets one fault here. */
 const PROXY_CALLS = /session|affinity|proxy/;
 
@@ -102,8 +103,9 @@ async function run(call = '', fault: CallFault = 'lost request') {
   const prefix = `run${++runCount}:`;
   const [link, hop] = await Promise.all([FaultyLink.open(store.port), startSink()]);
   const yaml = yamlOf(prefix);
-  // The node does not poll, so it must find a proxy's lease when it starts.
-  await (await startProxy(store, [`--store-namespace=${prefix}`])).stop();
+  // The node does not poll, so it must find a proxy's key at its start. Redis has no KEYRULES.
+  await redis.call('keyrules', 'declare', 'reserved', `${prefix}proxy-key`).catch(() => {});
+  await redis.set(`${prefix}proxy-key`, 'ab'.repeat(32));
   const node = await startNode({
     id: 'mx',
     storeUrl: link.url,

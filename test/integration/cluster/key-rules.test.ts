@@ -187,7 +187,7 @@ it("a mail node with the manual's ACL declares its namespace; the default needs 
   const expected = ['reserved acme:proxy-key', 'queue acme:{q}:', 'counters acme:grey:'];
   await expect.poll(() => declaredAt(daemon, 'acme:')).toEqual(expect.arrayContaining(expected));
   // The node deletes the key that another user has planted.
-  await expect.poll(() => ask(daemon.port, 'EXISTS acme:proxy-key')).toBe(0);
+  await expect.poll(() => ask(daemon.port, 'EXISTS acme:proxy-key')).toBe('0');
   const refused = nodeDeclarations('acme:', 'acme-limits:').filter(needsOperator);
   expect(refused).toEqual([]);
   const uncovered = nodeDeclarations('helios:mail:', 'elemta:ratelimit:').filter(

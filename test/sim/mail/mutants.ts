@@ -431,7 +431,7 @@ const OTHER_FAULTS: readonly MailMutant[] = [
   {
     name: 'suppressions-are-not-checked',
     file: 'mail/lists/suppression-guard.ts',
-    from: 'return entry && replyFor(entry);',
+    from: "return entry && replyFor(isAliasTarget ? { ...entry, reason: '' } : entry);",
     to: 'return null;',
     scenario: 'only dead mailboxes',
   },
