@@ -47,7 +47,7 @@ afterAll(async () => {
 /** Gives the login data of every kind. */
 async function setUpLogin(name: string): Promise<void> {
   const added = await smtp('logins', 'add', name, '--senders', 'any');
-  const login = [name, added.out.split('\n').at(-2)!];
+  const login = [name, added.out.split('\n').at(-1)!];
   const send = (to: string, bytes = 100): Promise<string> =>
     sendOne(rig.nodes[0]!.smtpPort, {
       login,

@@ -121,7 +121,7 @@ async function add({ access, name, given }: LoginCall): Promise<Answer> {
     throw new CliError(`a login needs --senders: ${choice}`);
   }
   const data = await addLogin(access, name, [String(given.senders)]);
-  const line = `Added the login ${name}. Its password is shown only once:`;
+  const line = `Added the login ${name}. Its secrets are shown only once.`;
   return passwordAnswer(line, name, data);
 }
 
@@ -134,14 +134,14 @@ async function rotate({ access, name, given }: LoginCall): Promise<Answer> {
   const data = await rotatePassword(access, name, given.overlap as number | undefined);
   const { overlapUntil } = data;
   const old = overlapUntil === null ? 'is revoked' : `works until ${timeText(overlapUntil)}`;
-  const line = `The old password of ${name} ${old}. The new one is shown only once:`;
+  const line = `The old password of ${name} ${old}. The new secrets are shown only once.`;
   return passwordAnswer(line, name, data);
 }
 
-/** Scripts find the password by its line. An HTTP header carries only ASCII. */
+/** Scripts take the password from the last line. An HTTP header carries only ASCII. */
 function passwordAnswer(heading: string, name: string, data: { password: string }): Answer {
   const apiKey = `${encodeURI(name)}:${data.password}`;
-  const lines = [heading, data.password, `Key for the sending API: ${apiKey}`];
+  const lines = [heading, `Key for the sending API: ${apiKey}`, 'Password:', data.password];
   return { lines, data: { ...data, apiKey } };
 }
 
