@@ -1,6 +1,8 @@
 // The operator's view of the shared lists. It contains no secrets. This file has only types, so
 // that browser code can import it. Times are Unix time in ms.
 
+import type { WebhookHealth } from './history/history-types.js';
+
 export interface LoginSummary {
   readonly name: string;
   readonly state: 'enabled' | 'disabled';
@@ -10,6 +12,10 @@ export interface LoginSummary {
   readonly passwordSetAt: number | null;
   /** When the previous password stops working. */
   readonly overlapUntil: number | null;
+  /** The origin of its webhook. The rest of the URL may contain a token. */
+  readonly webhook?: string | undefined;
+  /** Absent if no event waits for the webhook, and none was dropped. */
+  readonly webhookHealth?: WebhookHealth | undefined;
 }
 
 /** How much the purge of a login has deleted. */

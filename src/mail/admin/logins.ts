@@ -7,6 +7,7 @@ import { pause } from '../../platform/time/deadline.js';
 import { foldCase } from '../access/auth.js';
 import { hasFileLogin } from '../access/file-logins.js';
 import { senderKind } from '../access/sender-rules.js';
+import { LoginOutboxes } from '../history/login-outboxes.js';
 import type { PurgedLogin } from '../list-types.js';
 import { listFactsOf, secretIdsOf } from '../lists/followers.js';
 import {
@@ -37,7 +38,7 @@ const PROPAGATION_MS = 2_000;
 const HOLD_ROUNDS_MAX = 5;
 
 /** Resolves with the ID of the secret that sealed the record. */
-async function update(
+export async function updateLogin(
   access: SealedAccess,
   name: string,
   edit: (login: LoginRecord | null) => LoginRecord | null,
@@ -94,7 +95,7 @@ function parseSenders(words: readonly string[]): string[] {
 
 export async function setSenders(access: SealedAccess, name: string, words: readonly string[]) {
   const senders = parseSenders(words);
-  await update(access, name, (login) => {
+  await updateLogin(access, name, (login) => {
     if (!login?.password) throw noSuchRecord('login', name);
     return { ...login, senders };
   });
@@ -108,7 +109,7 @@ export async function rotatePassword(access: SealedAccess, name: string, wantedO
   const password = generatePassword();
   const now = Math.floor(access.clock.now());
   let overlapMs = 0;
-  await update(access, name, (login) => {
+  await updateLogin(access, name, (login) => {
     if (!login?.password) throw noSuchRecord('login', name);
     // The password of a disabled login may be stolen, and must not work again after `enable`.
     overlapMs = wantedOverlapMs ?? (login.isDisabled ? 0 : DAY_MS);
@@ -147,7 +148,7 @@ export async function disableLogin(
   const isKnown =
     force || mayBeAtNodes(access, name) || (await access.sealed.isLost('login', foldCase(name)));
   let isStored = false;
-  const secretId = await update(access, name, (login) => {
+  const secretId = await updateLogin(access, name, (login) => {
     if (login === null && !isKnown) {
       const advice = 'check its spelling, or use force to block the name';
       throw new RefusedChangeError('missing', `no node has a login ${name}; ${advice}`);
@@ -186,7 +187,7 @@ async function holdMail({ store, namespace, clock }: SealedAccess, login: string
 }
 
 export async function enableLogin(access: SealedAccess, name: string): Promise<void> {
-  await update(access, name, (login) => {
+  await updateLogin(access, name, (login) => {
     if (login === null) throw noSuchRecord('login', name);
     return login.password && { ...login, isDisabled: false };
   });
@@ -201,6 +202,7 @@ export async function removeLogin(access: SealedAccess, name: string): Promise<v
     throw new RefusedChangeError('conflict', `${why}; delete it there first, or enable it`);
   }
   if (!(await removeRecord(access, 'login', foldCase(name)))) throw noSuchRecord('login', name);
+  await new LoginOutboxes(access.store, access.namespace).delete(foldCase(name));
 }
 
 /** The record may be gone already, as after a purge that failed, or for a login from a file. */

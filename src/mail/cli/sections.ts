@@ -7,6 +7,7 @@ import { MAIL_LIMITS_SUBCOMMAND } from './limits/rejections.js';
 import { LIMIT_SUBCOMMANDS } from './limits/usage.js';
 import { DOMAIN_SUBCOMMANDS } from './lists/domains.js';
 import { LOGIN_STATS_SUBCOMMAND } from './lists/login-stats.js';
+import { LOGIN_WEBHOOK_SUBCOMMANDS } from './lists/login-webhooks.js';
 import { LOGIN_SUBCOMMANDS } from './lists/logins.js';
 import { recoverSubcommand } from './lists/recover.js';
 import { RESEAL_SUBCOMMAND } from './lists/reseal.js';
@@ -36,6 +37,7 @@ export function mailSections(deployments: DeploymentBackups): HelpSection[] {
         smtp: 'manage SMTP nodes, logins, domains, suppressions and rate limits',
         settings: 'share settings among all mail nodes',
         logins: 'manage the logins of all mail nodes',
+        webhook: "manage the logins' own webhooks",
         domains: 'manage DKIM keys, and check DNS',
         suppressions: 'manage the addresses that get no mail',
       },
@@ -48,6 +50,7 @@ export function mailSections(deployments: DeploymentBackups): HelpSection[] {
         ...SETTINGS_SUBCOMMANDS,
         ...LOGIN_SUBCOMMANDS,
         LOGIN_STATS_SUBCOMMAND,
+        ...LOGIN_WEBHOOK_SUBCOMMANDS,
         ...DOMAIN_SUBCOMMANDS,
         ...SUPPRESSION_SUBCOMMANDS,
         TOKEN_SUBCOMMAND,

@@ -8,6 +8,7 @@ import { Badge } from '../../dashboard/components/values.js';
 import { shortList } from '../../dashboard/format.js';
 import { useSession } from '../../dashboard/shell/session.js';
 import type { LoginSummary } from '../list-types.js';
+import { removeWebhook, setWebhook, testWebhook, webhookCell } from './login-webhook.js';
 import { confirmSealedChange } from './sealed-changes.js';
 import { SharedList, timeOr } from './shared-list.js';
 
@@ -30,6 +31,7 @@ const loginColumns: readonly TableColumn<LoginSummary>[] = [
   { name: 'Senders', cell: ({ senders }) => shortList(senders, SENDERS_SHOWN) || 'any' },
   { name: 'Password set', kind: 'short', cell: (login) => timeOr('in files', login.passwordSetAt) },
   { name: 'Overlap until', kind: 'short', cell: (login) => timeOr('–', login.overlapUntil) },
+  { name: 'Webhook', cell: webhookCell },
 ];
 
 function pathOf(name: string, action = ''): string {
@@ -159,6 +161,9 @@ function loginButtons(login: LoginSummary) {
     <>
       {isStored && button('Senders', setSenders)}
       {isStored && button('Rotate', rotate)}
+      {isStored && button('Webhook', setWebhook)}
+      {login.webhook && button('Test webhook', testWebhook)}
+      {login.webhook && button('Remove webhook', removeWebhook)}
       {login.state === 'enabled' ? button('Disable', disable) : button('Enable', enable)}
       {button('Remove', remove)}
     </>

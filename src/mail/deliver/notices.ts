@@ -5,7 +5,8 @@ import type { Entropy } from '../../platform/crypto/entropy.js';
 import type { Clock } from '../../platform/time/clock.js';
 import type { RecipientAliases } from '../address/aliases.js';
 import { domainOf } from '../address/domains.js';
-import { loginScopeOf } from '../address/login-scope.js';
+import { type LoginScope, loginScopeOf } from '../address/login-scope.js';
+import { reportsFailuresOf, type WebhookFilter } from '../history/webhook-request.js';
 import type { DkimKeys } from '../message/dkim.js';
 import { type NotifyCondition, wantsNotice } from '../message/dsn.js';
 import {
@@ -34,6 +35,9 @@ export interface NoticeParts {
   /** Whose bounces a webhook can replace. */
   readonly webhookLogins: readonly string[];
   readonly webhookSenders: readonly string[];
+  /** The webhooks in the node's settings. */
+  readonly webhooks: readonly WebhookFilter[];
+  readonly hasOwnWebhook: (login: LoginScope) => boolean;
 }
 
 /** Composes the notification. Null if none was requested, or the sender is `<>`. */
@@ -72,24 +76,28 @@ export async function noticeFor(
   ];
   const signature = await dkim.sign(bounce.body, domains);
   // A webhook for failures would not replace a requested notice of a delay or of success.
-  const waits =
-    notices.every(({ action }) => action === 'failed') && usesWebhook(parts, original.facts);
+  const awaited =
+    notices.every(({ action }) => action === 'failed') && awaitedWebhook(parts, original.facts);
   const facts = {
     ...bounce.facts,
     ...(original.facts.user && { quotedLogin: loginScopeOf(original.facts.user) }),
     ...(signature !== null && { signature }),
-    ...(waits && { awaitedEvents: new Set(outcome.failed.map((one) => one.to)).size }),
+    ...(awaited && { awaitedEvents: new Set(outcome.failed.map((one) => one.to)).size }),
+    ...(awaited === 'login' && { awaitsLogin: true }),
   };
   return { ...bounce, facts };
 }
 
-/** Only for own mail, since any other client can claim any sender. */
-function usesWebhook({ webhookLogins, webhookSenders }: NoticeParts, facts: MessageFacts): boolean {
-  if (!facts.isOwn) return false;
+/** Whose webhook replaces the bounce. Only for own mail: other clients can claim any sender. */
+function awaitedWebhook(parts: NoticeParts, facts: MessageFacts): 'login' | 'settings' | null {
+  const { webhookLogins, webhookSenders, webhooks, hasOwnWebhook } = parts;
+  if (!facts.isOwn) return null;
   const login = loginScopeOf(facts.user);
-  if (webhookLogins.some((name) => loginScopeOf(name) === login)) return true;
+  const isNamed = webhookLogins.some((name) => loginScopeOf(name) === login);
+  if ((isNamed || webhookLogins.includes('*')) && hasOwnWebhook(login)) return 'login';
+  if (isNamed && reportsFailuresOf(webhooks, login)) return 'settings';
   const senders = new Map(webhookSenders.map((key) => [key, true]));
-  return findSender(senders, facts.envelope.from) === true;
+  return findSender(senders, facts.envelope.from) === true ? 'settings' : null;
 }
 
 /** Null if the sender's address is not an alias. */

@@ -14,6 +14,7 @@ import { mailQueueFigures } from './queue-figures.js';
 import { queueSizeFindings } from './queue-size-findings.js';
 import { mailConfigFindings } from './setting-findings.js';
 import { waitingFindings } from './waiting-findings.js';
+import { webhookFindings } from './webhook-findings.js';
 
 export const MAIL_CHECKS: ProductChecks = {
   name: 'mail',
@@ -39,6 +40,7 @@ async function mailServiceFindings(
       ...pauseFindings(restricted, at),
       ...(await listFindings(store, namespace, db)),
       ...(await loginFindings(store, namespace)),
+      ...(await webhookFindings(store, namespace)),
       ...(await queueSizeFindings(store, namespace)),
       ...(await policyFindings(store, namespace)),
       ...(await greylistFindings(store, namespace)),

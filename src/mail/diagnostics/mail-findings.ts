@@ -10,6 +10,7 @@ import type { Finding } from '../../diagnostics/findings.js';
 import { OPEN_RELAY, OPEN_RELAY_ADVICE } from '../access/relay-policy.js';
 import { BROKEN_RESOLVER } from '../deliver/dns/resolver-health.js';
 import { NODE_FAULT, ROUTE_FAULT } from '../deliver/handover/node-health.js';
+import { LOGIN_WEBHOOKS_PROBLEM } from '../history/login-webhooks.js';
 import { WEBHOOK_PROBLEM } from '../history/webhook-sender.js';
 import { LIMITS_DENIED, LIMITS_DENIED_ADVICE } from '../limits/limits.js';
 import { LIST_PROBLEM, UNREADABLE_RECORDS, VANISHED_RECORDS } from '../lists/followers.js';
@@ -158,6 +159,7 @@ function heartbeatFindings({ id, facts: { problems } }: ClusterNode, program: st
 function adviceFor(problem: string): string {
   if (problem.startsWith(OPEN_RELAY)) return OPEN_RELAY_ADVICE;
   if (problem.startsWith(LIMITS_DENIED)) return LIMITS_DENIED_ADVICE;
+  if (problem.startsWith(LOGIN_WEBHOOKS_PROBLEM)) return 'See docs/mail/history.md.';
   if (problem.startsWith(WEBHOOK_PROBLEM))
     return 'Repair the endpoint, or remove it from history.webhooks. SIGHUP ends a pause after 410.';
   if (problem.startsWith(`${LIST_PROBLEM}: ${VANISHED_RECORDS}`))

@@ -73,6 +73,8 @@ export interface MailEventData {
   readonly tokenHash?: string | undefined;
   /** For a failure: the queue ID of the bounce that a webhook's acknowledgement cancels. */
   readonly bounceId?: string | undefined;
+  /** Replaces `bounceId` if only the login's own webhook can cancel the bounce. */
+  readonly loginBounceId?: string | undefined;
 }
 
 export interface MailEvent extends MailEventData {
@@ -112,6 +114,17 @@ export interface HistoryPage {
   readonly next: string | null;
   /** How far back the history reaches, in Unix ms; null if it is empty. */
   readonly oldestAt: number | null;
+}
+
+/** The state of a login's own webhook. */
+export interface WebhookHealth {
+  /** The number of events in its outbox. */
+  readonly waiting: number;
+  readonly dropped: number;
+  /** Why the last request has failed; empty if it has succeeded. */
+  readonly failure: string;
+  /** It has failed or lagged for a minute, or has lost events within the last hour. */
+  readonly needsAttention: boolean;
 }
 
 /** The events that are counted over time. */

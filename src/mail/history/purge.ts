@@ -3,6 +3,7 @@
 import { script } from '../../client/jobs/lua.js';
 import { QueueLayout } from '../queue-layout.js';
 import { decodeEvents } from './events.js';
+import { LoginOutboxes } from './login-outboxes.js';
 import * as lua from './lua/texts.js';
 import { eventMatcher } from './query.js';
 import { SEGMENT_EVENTS } from './segments.js';
@@ -48,5 +49,6 @@ export async function purgeLoginEvents(
       if (ids.length > 0) count += Number(await store.command('xdel', key, ...ids));
     }
   }
+  await new LoginOutboxes(store, namespace).delete(login);
   return count;
 }

@@ -13,10 +13,18 @@ export interface WebhookFilter {
   readonly logins?: readonly LoginScope[] | undefined;
 }
 
+export interface WebhookFormat {
+  /** Begins the names of the three header fields of the signature. */
+  readonly headerPrefix: string;
+  readonly bodyOf: (event: MailEvent) => object;
+}
+
 export interface WebhookTarget extends WebhookFilter {
   readonly url: string;
   /** The signing key in base64. */
   readonly key: string;
+  /** Default: the history's own format */
+  readonly format?: WebhookFormat;
 }
 
 export interface WebhookResult {
@@ -30,6 +38,24 @@ export interface WebhookResult {
 export const REQUEST_TIMEOUT_MS = 15_000;
 const UNAVAILABLE_STATUSES = [408, 429, 502, 503, 504];
 const GONE = 410;
+export const WEBHOOK_URL = 'an http or https URL without a login';
+
+const HISTORY_FORMAT: WebhookFormat = {
+  headerPrefix: 'webhook',
+  bodyOf: (data) => ({
+    type: `mail.${data.type}`,
+    timestamp: new Date(data.at).toISOString(),
+    data,
+  }),
+};
+
+/** Null unless the text is a WEBHOOK_URL. */
+export function parseWebhookUrl(text: string): string | null {
+  const url = URL.parse(text);
+  const isValid =
+    url !== null && /^https?:$/.test(url.protocol) && url.username + url.password === '';
+  return isValid ? url.href : null;
+}
 
 export function wantsEvent(
   { events, logins }: WebhookFilter,
@@ -38,25 +64,31 @@ export function wantsEvent(
   return events.includes(type) && (logins?.includes(loginScopeOf(user)) ?? true);
 }
 
+export function reportsFailuresOf(webhooks: readonly WebhookFilter[], user: string): boolean {
+  return webhooks.some(
+    (one) =>
+      wantsEvent(one, { type: 'bounced', user }) && wantsEvent(one, { type: 'expired', user }),
+  );
+}
+
 /** Never rejects. */
 export async function postEvent(
-  { url, key }: WebhookTarget,
+  { url, key, format = HISTORY_FORMAT }: WebhookTarget,
   event: MailEvent,
   clock: Clock,
-  stopping: AbortSignal,
+  stopping: AbortSignal = new AbortController().signal,
   request = httpRequest,
 ): Promise<WebhookResult> {
   const id = `${event.queueId}_${event.id}`;
   const seconds = String(Math.floor(clock.now() / 1_000));
-  const timestamp = new Date(event.at).toISOString();
-  const body = JSON.stringify({ type: `mail.${event.type}`, timestamp, data: event });
+  const body = JSON.stringify(format.bodyOf(event));
   const hmac = createHmac('sha256', Buffer.from(key, 'base64')).update(`${id}.${seconds}.${body}`);
   const headers = {
     'content-type': 'application/json',
     'user-agent': 'Helios',
-    'webhook-id': id,
-    'webhook-timestamp': seconds,
-    'webhook-signature': `v1,${hmac.digest('base64')}`,
+    [`${format.headerPrefix}-id`]: id,
+    [`${format.headerPrefix}-timestamp`]: seconds,
+    [`${format.headerPrefix}-signature`]: `v1,${hmac.digest('base64')}`,
   };
   try {
     const reply = await request(new URL(url), {

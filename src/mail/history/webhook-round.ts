@@ -16,19 +16,26 @@ export const RETRY_MS_MIN = 1_000;
 export const RETRY_MS_MAX = 600_000;
 /** The longest Retry-After, and the pause after the status 410. */
 export const ENDPOINT_PAUSE_MS_MAX = 3_600_000;
-const STEP_MS = 5_000;
+export const STEP_MS = 5_000;
 /** Retries and probes stop after this many failures in a row. */
-const FAILURES_MAX = 16;
+export const FAILURES_MAX = 16;
 /** One successful event justifies dropping at most this many rejected events. */
 const DROPS_MAX = 128;
 /** An unsent failure of this age is dropped when the endpoint rejects it again. */
-const REJECTED_AGE_MS_MAX = 30 * 86_400_000;
+export const REJECTED_AGE_MS_MAX = 30 * 86_400_000;
 
 interface RoundParts {
   readonly endpoint: WebhookEndpoint;
   readonly store: WebhookProgressStore;
   readonly clock: Clock;
   readonly withJitter: (ms: number) => number;
+}
+
+/** The pause in ms that an endpoint has asked for; usually 0. */
+export function pauseAskedBy(results: readonly WebhookResult[]): number {
+  if (results.some(({ is }) => is === 'gone')) return ENDPOINT_PAUSE_MS_MAX;
+  const askedMs = Math.max(0, ...results.map(({ retryAfterMs }) => retryAfterMs));
+  return Math.min(askedMs, ENDPOINT_PAUSE_MS_MAX);
 }
 
 export class WebhookRound {
@@ -181,8 +188,7 @@ export class WebhookRound {
     this.sent += results.length - failures.size;
     this.isUnavailable ||= results.some(({ is }) => is === 'unavailable' || is === 'gone');
     const isGone = results.some(({ is }) => is === 'gone');
-    const askedMs = Math.max(0, ...results.map(({ retryAfterMs }) => retryAfterMs));
-    const pauseMs = isGone ? ENDPOINT_PAUSE_MS_MAX : Math.min(askedMs, ENDPOINT_PAUSE_MS_MAX);
+    const pauseMs = pauseAskedBy(results);
     if (pauseMs > 0)
       this.#progress.pause = { from: clock.now(), until: clock.now() + pauseMs, isGone };
     return failures;

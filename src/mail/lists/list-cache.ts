@@ -10,7 +10,7 @@ import type { DkimKey, StoredDkimKeys } from '../message/dkim.js';
 import { CachedList } from './cached-list.js';
 import { CachedSettings } from './cached-settings.js';
 import { type DomainRecord, keyInState, withVanishedKey } from './domain-record.js';
-import { withVanishedLogin } from './login-record.js';
+import { type LoginWebhook, withVanishedLogin } from './login-record.js';
 import type { SealedStore } from './sealed-store.js';
 
 /** The names of records that were added, changed or removed. */
@@ -30,6 +30,8 @@ export class ListCache implements StoredDkimKeys {
   finishedRecovery = '';
   /** The relayed request that the last refresh has found; empty if there was none. */
   request = '';
+  /** When the oldest webhook of a login was set; null if no login has one. */
+  webhooksSince: number | null = null;
   #isRecovering = false;
   /** Replaced when the secrets change. The next refresh then reads all records again. */
   store: SealedStore;
@@ -62,16 +64,31 @@ export class ListCache implements StoredDkimKeys {
     ];
   }
 
-  /** Never rejects. */
+  /** Never rejects. False if it has failed. */
   readonly refresh = singleFlight(async () => {
     try {
       await this.#load(this.store);
       await this.store.noteLost([...this.#logins.lostFields, ...this.#domains.lostFields]);
       this.#setError('');
+      return true;
     } catch (error) {
       if (!(error instanceof StoreUnavailableError)) this.#setError(reasonOf(error));
+      return false;
     }
   });
+
+  /** True once this copy has every change that was made before the call. */
+  async catchUp(): Promise<boolean> {
+    if ((await this.store.state()).version === this.#loaded?.version) return true;
+    // This may join a refresh that began before the change.
+    await this.refresh();
+    return this.refresh();
+  }
+
+  webhookOf(login: string): LoginWebhook | 'unreadable' | undefined {
+    const record = this.logins.get(login);
+    return record === 'unreadable' ? record : record?.webhook;
+  }
 
   async ensureLoaded(): Promise<void> {
     if (!this.isLoaded) await this.refresh();
@@ -123,6 +140,10 @@ export class ListCache implements StoredDkimKeys {
       domains: this.#domains.apply(domains, changed),
     };
     this.#loaded = { from: store, version };
+    const starts = [...this.logins.values()].flatMap((login) =>
+      login === 'unreadable' ? [] : (login.webhook?.since ?? []),
+    );
+    this.webhooksSince = starts.length === 0 ? null : Math.min(...starts);
     this.#log.info('Shared lists loaded', { logins: this.logins.size, domains: this.domains.size });
     this.#onChange(names);
     void this.#recover(store, recovery);

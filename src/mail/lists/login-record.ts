@@ -4,6 +4,14 @@
 import { createHash, randomBytes } from 'node:crypto';
 import type { LoginSummary } from '../list-types.js';
 
+export interface LoginWebhook {
+  readonly url: string;
+  /** The signing key in base64. */
+  readonly key: string;
+  /** It gets the events from this time on, in Unix ms on the store's clock. */
+  readonly since: number;
+}
+
 export interface LoginRecord {
   readonly name: string;
   readonly isDisabled: boolean;
@@ -14,6 +22,7 @@ export interface LoginRecord {
   readonly password: { readonly hash: string; readonly setAt: number } | null;
   /** `until` is 0 for a rotation without overlap, which must not depend on any clock. */
   readonly previous: { readonly hash: string; readonly until: number } | null;
+  readonly webhook?: LoginWebhook | undefined;
 }
 
 export function generatePassword(): string {
@@ -73,5 +82,6 @@ export function summarizeLogin(login: LoginRecord): LoginSummary {
     senders: login.senders,
     passwordSetAt: login.password?.setAt ?? null,
     overlapUntil: login.previous?.until || null,
+    webhook: login.webhook && new URL(login.webhook.url).origin,
   };
 }

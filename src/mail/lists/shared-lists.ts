@@ -213,6 +213,11 @@ export class SharedLists implements QueueOrders {
     return this.#cache?.store ?? null;
   }
 
+  /** Null without lists.secret. */
+  get webhooks(): Pick<ListCache, 'webhooksSince' | 'webhookOf' | 'catchUp'> | null {
+    return this.#cache;
+  }
+
   async #refreshReportKey(): Promise<void> {
     if (!this.reportTokens.isEnabled) return;
     try {

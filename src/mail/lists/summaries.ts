@@ -2,7 +2,9 @@
 // Any writer can change these keys, so they are validated, and used only for display.
 
 import { z } from 'zod';
-import type { JobStore } from '../../client/jobs/store.js';
+import { type JobStore, nullIfDenied } from '../../client/jobs/store.js';
+import { loginScopeOf } from '../address/login-scope.js';
+import { LoginOutboxes } from '../history/login-outboxes.js';
 import { type ListKeys, listKeys } from '../list-keys.js';
 import type { CheckedDomain, DnsCheck, DnsReport, ListPage, LoginSummary } from '../list-types.js';
 
@@ -24,6 +26,7 @@ const loginSchema = z.object({
   senders: z.array(z.string()),
   passwordSetAt: time.nullable(),
   overlapUntil: time.nullable(),
+  webhook: z.string().optional(),
 });
 
 const keySchema = z.object({
@@ -51,16 +54,25 @@ export function isDnsFault({ status }: DnsCheck): boolean {
 export class ListSummaries {
   readonly #store: JobStore;
   readonly #keys: ListKeys;
+  readonly #outboxes: LoginOutboxes;
 
   constructor(store: JobStore, namespace: string) {
     this.#store = store;
     this.#keys = listKeys(namespace);
+    this.#outboxes = new LoginOutboxes(store, namespace);
   }
 
   async logins(query: SummaryQuery): Promise<ListPage<LoginSummary>> {
     const page = await this.#names(this.#keys.login, query);
     const logins = await this.#read(this.#keys.login, page.items, loginSchema);
     return { ...page, items: logins.flatMap((login) => login ?? []) };
+  }
+
+  /** Adds nothing for a user who may not read the history. */
+  async withWebhookHealth(logins: readonly LoginSummary[]): Promise<LoginSummary[]> {
+    const scopes = logins.map(({ name }) => loginScopeOf(name));
+    const health = await this.#outboxes.health(scopes).catch(nullIfDenied);
+    return logins.map((login, at) => ({ ...login, webhookHealth: health?.get(scopes[at]!) }));
   }
 
   /** Null for a name that is not stored. */

@@ -33,6 +33,7 @@ export interface SealedMessage {
   readonly from: string;
   readonly messageId: string | undefined;
   readonly envid: string | undefined;
+  /** Empty if a recipient is the target of an alias that the token does not name. */
   readonly originalTo: readonly string[] | undefined;
   /** For several recipients: true if this is one of them. */
   hasRecipient(address: string): boolean;
@@ -188,8 +189,11 @@ function plaintextOf(
     envelope.dsn?.envid ?? '',
     isShared ? null : (originalsOf(envelope, first) ?? null),
   ];
+  const hasAlias = recipients.some((to) => originalsOf(envelope, to) !== undefined);
   for (; fields.length >= REQUIRED_SEAL_FIELDS; fields.pop()) {
-    const plaintext = Buffer.concat([Buffer.from(`${JSON.stringify(fields)}\n`), ...digests]);
+    const [seconds, , to, from = '', id = '', envid = '', originalTo] = fields;
+    const kept = hasAlias ? [seconds, user, to, from, id, envid, originalTo ?? []] : fields;
+    const plaintext = Buffer.concat([Buffer.from(`${JSON.stringify(kept)}\n`), ...digests]);
     if (plaintext.length <= PLAINTEXT_BYTES_MAX) return plaintext;
   }
   return null;

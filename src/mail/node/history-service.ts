@@ -1,5 +1,6 @@
 // Runs a node's history recorder and webhook senders.
 
+import { type LoginWebhookOptions, LoginWebhooks } from '../history/login-webhooks.js';
 import { HistoryRecorder } from '../history/recorder.js';
 import type { HistoryCommands } from '../history/streams.js';
 import { type WebhookOptions, WebhookSender } from '../history/webhook-sender.js';
@@ -11,6 +12,7 @@ import type { SmtpMetrics } from '../telemetry/metrics.js';
 interface HistoryServiceParts
   extends Pick<WebhookOptions, 'store' | 'clock' | 'log' | 'random' | 'onAcknowledged'> {
   readonly httpRequest: MailPlatform['httpRequest'];
+  readonly directory: LoginWebhookOptions['directory'];
   readonly owed: HistoryCommands;
   readonly config: () => MailConfig;
   readonly metrics: SmtpMetrics;
@@ -19,6 +21,7 @@ interface HistoryServiceParts
 export class HistoryService {
   readonly recorder: HistoryRecorder;
   readonly #parts: HistoryServiceParts;
+  readonly #loginWebhooks: LoginWebhooks;
   #senders: readonly WebhookSender[] = [];
   #isRunning = false;
 
@@ -27,17 +30,27 @@ export class HistoryService {
     const { namespace } = config();
     this.#parts = parts;
     this.recorder = new HistoryRecorder({ store, owed, namespace, settings: config, clock, log });
+    this.#loginWebhooks = new LoginWebhooks({
+      ...parts,
+      namespace,
+      settings: config,
+      // A label for each login would make too many time series.
+      onRequest: (_, result) => metrics.webhookRequests.inc({ webhook: 'logins', result }),
+      onAcknowledged: async (events) =>
+        parts.onAcknowledged?.(events.map((one) => ({ ...one, bounceId: one.loginBounceId }))),
+    });
     addHistoryMetrics(metrics.registry, this.recorder, () => this.#senders);
   }
 
   /** May contain empty texts. */
   get problems(): string[] {
-    return [this.recorder, ...this.#senders].map(({ problem }) => problem);
+    return [this.recorder, this.#loginWebhooks, ...this.#senders].map(({ problem }) => problem);
   }
 
   start(): void {
     this.#isRunning = true;
     this.recorder.start();
+    this.#loginWebhooks.start();
     this.reload();
   }
 
@@ -57,6 +70,8 @@ export class HistoryService {
 
   async stop(): Promise<void> {
     this.#isRunning = false;
-    await Promise.all([this.recorder.stop(), ...this.#senders.map((sender) => sender.stop())]);
+    await Promise.all(
+      [this.recorder, this.#loginWebhooks, ...this.#senders].map((part) => part.stop()),
+    );
   }
 }

@@ -256,6 +256,7 @@ export class MailService {
     return new HistoryService({
       store: this.calls.waiting,
       owed: this.calls.owed,
+      directory: () => this.lists.webhooks,
       config: () => this.#deps.config,
       metrics: this.metrics,
       clock,
@@ -321,6 +322,8 @@ export class MailService {
       calls: this.calls,
       dkim: this.lists.dkim,
       orders: this.lists,
+      hasOwnWebhook: (login) =>
+        config.historyEnabled && typeof this.lists.webhooks?.webhookOf(login) === 'object',
       onVerdicts: (facts, verdicts) => void this.lists.suppressions?.observe(facts, verdicts),
       reportTokens: this.lists.reportTokens,
       bounceFate: (address) => returnAddresses.bounceFate(address),

@@ -79,6 +79,8 @@ export interface MessageFacts extends ReceivedMessage {
   readonly quotedLogin?: string;
   /** This bounce is cancelled once webhooks have acknowledged this many events (waiting-bounces.ts). */
   readonly awaitedEvents?: number;
+  /** Only the webhook of the failed message's login can acknowledge them. */
+  readonly awaitsLogin?: boolean;
   /** The sources of the nodes whose address the destination has refused (DeliveringNode). */
   readonly refusedFrom?: readonly string[];
   /** Those of them that were known to be sick. */
@@ -611,8 +613,9 @@ function withBounceEvents(
 ): MailEventData[] {
   if (bounce?.facts.awaitedEvents === undefined) return [...events, ...noticeEvents(bounce)];
   const isFailure = ({ type }: MailEventData): boolean => type === 'bounced' || type === 'expired';
+  const link = bounce.facts.awaitsLogin ? { loginBounceId: bounce.id } : { bounceId: bounce.id };
   return [
-    ...events.map((event) => (isFailure(event) ? { ...event, bounceId: bounce.id } : event)),
+    ...events.map((event) => (isFailure(event) ? { ...event, ...link } : event)),
     ...noticeEvents(bounce),
   ];
 }

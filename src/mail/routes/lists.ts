@@ -103,7 +103,10 @@ export const listRoutes: readonly Route[] = [
       summary: 'Lists the stored SMTP logins',
       input: nameSearch.extend({ login: loginField.describe('Only the login with this name') }),
     },
-    (call) => summaries(call).logins({ ...call.input, name: call.input.login }),
+    async (call) => {
+      const page = await summaries(call).logins({ ...call.input, name: call.input.login });
+      return { ...page, items: await summaries(call).withWebhookHealth(page.items) };
+    },
   ),
   route(
     {

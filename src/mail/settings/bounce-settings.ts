@@ -30,9 +30,9 @@ export const bounceSettings = {
   ),
   webhookLogins: setting(
     'bounces.webhook_logins',
-    list(text('name', 'the name of a login')),
+    list(text('name', 'the name of a login, or * for all with their own webhook')),
     '',
-    'logins that get no bounce for a failure that a webhook acknowledges within an hour',
+    'logins that get no bounce for a failure that a webhook acknowledges within an hour; *: all with their own webhook',
   ),
   webhookSenders: setting(
     'bounces.webhook_senders',

@@ -18,7 +18,7 @@ import { allowsAnySender } from '../access/sender-rules.js';
 import { namedDomains } from '../address/return-path.js';
 import { parseNextHop } from '../deliver/routing/next-hop-name.js';
 import { type PoolAddress, poolsProblem, unknownPoolProblem } from '../deliver/routing/pools.js';
-import { wantsEvent } from '../history/webhook-request.js';
+import { reportsFailuresOf } from '../history/webhook-request.js';
 import { exemptFromConnectionLimit } from '../limits/default-limit.js';
 import { isAddedLimit } from '../limits/node-limits.js';
 import { REPEAT_LAST_DELAY } from '../queue/retry.js';
@@ -155,7 +155,10 @@ export const RULES: readonly Rule<MailSettings>[] = [
   { about: ['webhooks', 'historyEnabled'], check: checkWebhooks },
   { about: ['returnDomains', 'historyEnabled'], check: checkReturnDomains },
   { about: ['returnPathLogins', 'returnDomains'], check: checkReturnPath },
-  { about: ['webhookLogins', 'webhookSenders', 'webhooks'], check: checkFailureWebhook },
+  {
+    about: ['webhookLogins', 'webhookSenders', 'webhooks', 'listSecrets'],
+    check: checkFailureWebhook,
+  },
 ];
 
 function rule<K extends SettingKey>(
@@ -222,22 +225,22 @@ function checkReturnPath({ values, origins, problems }: LoadedConfig): void {
 }
 
 function checkFailureWebhook({ values, origins, problems }: LoadedConfig): void {
-  const reportsFailuresOf = (user: string): boolean =>
-    values.webhooks.some(
-      (one) =>
-        wantsEvent(one, { type: 'bounced', user }) && wantsEvent(one, { type: 'expired', user }),
-    );
+  const { webhooks, webhookLogins, listSecrets } = values;
   const isReported = {
-    webhookLogins: values.webhookLogins.every(reportsFailuresOf),
+    // A stored login may get its own webhook at any time.
+    webhookLogins:
+      listSecrets.length > 0 ||
+      webhookLogins.every((name) => name !== '*' && reportsFailuresOf(webhooks, name)),
     // Any login may use such a sender.
-    webhookSenders: values.webhooks.some(({ logins }) => reportsFailuresOf(logins?.[0] ?? '')),
+    webhookSenders: webhooks.some(({ logins }) => reportsFailuresOf(webhooks, logins?.[0] ?? '')),
   };
   for (const key of ['webhookLogins', 'webhookSenders'] as const) {
     if (values[key].length === 0 || isReported[key]) continue;
     const what =
       'needs a webhook; expected one in history.webhooks with the events bounced and expired ' +
       'that does not filter out this mail';
-    problems.add(origins[key].label, what);
+    const forAll = '* stands for the stored logins with their own webhook; expected lists.secret';
+    problems.add(origins[key].label, values[key].includes('*') ? forAll : what);
   }
 }
 

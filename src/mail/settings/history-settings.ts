@@ -16,18 +16,17 @@ import { setting } from '../../config/setting.js';
 import { parseLoginScope } from '../address/login-scope.js';
 import { parseFields } from '../deliver/routing/item-fields.js';
 import { DELIVERY_EVENT_TYPES } from '../history/events.js';
-import type { WebhookTarget } from '../history/webhook-request.js';
+import { parseWebhookUrl, WEBHOOK_URL, type WebhookTarget } from '../history/webhook-request.js';
 
 const DEFAULT_EVENTS = [...DELIVERY_EVENT_TYPES, 'complained'] as const;
 const eventType = choice([...DEFAULT_EVENTS, 'held', 'released', 'deleted', 'discarded']);
 
 const WEBHOOK_FIELDS = {
-  url: kind('url', 'an http or https URL without a login', (value) => {
-    const url = URL.canParse(value) ? new URL(value) : null;
-    const isValid =
-      url !== null && /^https?:$/.test(url.protocol) && url.username + url.password === '';
-    return isValid ? url.href : new InvalidValue('is not valid');
-  }),
+  url: kind(
+    'url',
+    WEBHOOK_URL,
+    (value) => parseWebhookUrl(value) ?? new InvalidValue('is not valid'),
+  ),
   secret: text('secret', '24 to 64 bytes in base64', /^(?:whsec_)?[A-Za-z0-9+/]{32,86}={0,2}$/),
   // A request's body has the type with this prefix.
   events: words({ ...eventType, parse: (name) => eventType.parse(name.replace(/^mail\./i, '')) }),

@@ -9,6 +9,7 @@ import { parseDuration } from '../../config/duration.js';
 import type { Routable } from '../../service/router.js';
 import { addDomain, checkDomain, removeDomain, rotateKey } from '../admin/domains.js';
 import type { SealedAccess } from '../admin/list-access.js';
+import { removeWebhook, setWebhook, testWebhook } from '../admin/login-webhooks.js';
 import {
   addLogin,
   disableLogin,
@@ -43,8 +44,9 @@ function listRoute<Shape extends z.ZodRawShape>(
     method,
     path,
     input: z.strictObject({ ...(shape as object), name: z.string().trim() }),
+    // A key is secret, and the URL of a webhook may contain a token.
     action: ({ name, ...given }) =>
-      actionText(`${action} ${name}`, { ...given, key: 'key' in given }),
+      actionText(`${action} ${name}`, { ...given, key: 'key' in given, url: undefined }),
     run,
   };
 }
@@ -109,6 +111,24 @@ export const LIST_ROUTES: readonly ListRoute[] = [
     purged: await purgeRemovedLogin(access, name),
     remains: PURGE_REMAINS,
   })),
+  listRoute(
+    'PUT /logins/{name}/webhook',
+    'set webhook of mail login',
+    { url: z.string(), newSecret: flag },
+    (access, { name, ...change }) => setWebhook(access, name, change),
+  ),
+  listRoute(
+    'POST /logins/{name}/webhook/test',
+    'test webhook of mail login',
+    {},
+    (access, { name }) => testWebhook(access, name),
+  ),
+  listRoute(
+    'DELETE /logins/{name}/webhook',
+    'remove webhook of mail login',
+    {},
+    (access, { name }) => removeWebhook(access, name),
+  ),
   listRoute(
     'POST /domains',
     'add mail domain',
