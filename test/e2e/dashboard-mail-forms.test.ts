@@ -15,6 +15,7 @@ import {
 } from '../harness/browser.js';
 import { type Daemon, startAlone } from '../harness/daemon.js';
 import { FREE_HTTP_PORT, httpPort } from '../harness/http-api.js';
+import { ResendReceiver } from '../harness/resend-receiver.js';
 import { temporaryDirectory } from '../harness/temporary-directory.js';
 import { sendOne } from './smtp/client.js';
 import { ListsRig, SECRET } from './smtp/lists-rig.js';
@@ -122,6 +123,33 @@ describe.skipIf(!HAS_BROWSER)('the mail forms of the dashboard', { timeout: 120_
     expect(store.output).toContain('disable mail login shop hold');
     expect(sent).toContain('sealed-requests');
     for (const secret of [token.slice(-43), SECRET]) expect(sent).not.toContain(secret);
+  });
+
+  it("set, test and remove a login's webhook, and show that it fails", async () => {
+    const receiver = await ResendReceiver.start();
+    onTestFinished(() => receiver.close());
+    const { password } = await rig.smtp('logins add shop --senders any');
+    await navigate(page, 'Mail', 'Logins');
+    await open('Webhook', 'shop');
+    const secret = await resultOf({ URL: receiver.urlOf('shop'), 'Mail token': token });
+    receiver.secrets.set('shop', secret);
+    await open('Test webhook', 'shop');
+    await save();
+    expect(receiver.eventsOf('shop')).toHaveLength(1);
+    receiver.statusOf = () => 503;
+    const { client } = await rig.login(node, 'shop', password);
+    for (const line of [
+      'MAIL FROM:<a@a.test>',
+      'RCPT TO:<b@b.test>',
+      'DATA',
+      'From: a@a.test\r\n\r\n.',
+    ])
+      await client.say(line);
+    await row('2 waiting HTTP status 503').waitFor();
+    await open('Remove webhook', 'shop');
+    await save();
+    await row('127.0.0.1').waitFor({ state: 'detached' });
+    expect(sent).not.toContain('url-token');
   });
 
   it('purge a login only on request, also after its removal', async () => {

@@ -23,7 +23,11 @@ export class ResendReceiver {
     if (payload === null) return;
     const login = request.url!.split('/').at(-1)!;
     const field = (name: string): string => String(request.headers[`svix-${name}`]);
-    const headers = { id: field('id'), timestamp: field('timestamp'), signature: field('signature') };
+    const headers = {
+      id: field('id'),
+      timestamp: field('timestamp'),
+      signature: field('signature'),
+    };
     this.requests.push(login);
     let event: EmailEvent;
     try {
@@ -41,7 +45,10 @@ export class ResendReceiver {
 
   static async start(): Promise<ResendReceiver> {
     const receiver = new ResendReceiver();
-    await once(receiver.#server.listen({ port: 0, host: '127.0.0.1', backlog: 4_096 }), 'listening');
+    await once(
+      receiver.#server.listen({ port: 0, host: '127.0.0.1', backlog: 4_096 }),
+      'listening',
+    );
     return receiver;
   }
 

@@ -180,7 +180,7 @@ function MessageTimeline({ id }: { id: string }) {
             {message.recipients.map(({ to, outcome, events }) => (
               <section key={to} class="card" aria-label={to}>
                 <h3>
-                  {to} {events[0]?.originalTo && `(for ${events[0].originalTo.join(', ')}) `}
+                  {to} {events[0]?.originalTo?.[0] && `(for ${events[0].originalTo.join(', ')}) `}
                   <Badge tone={TONES[outcome]}>{outcome}</Badge>
                 </h3>
                 <ol class="timeline">

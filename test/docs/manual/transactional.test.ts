@@ -54,13 +54,15 @@ async function followPages(site: ProductionSite): Promise<void> {
   expect(await site.run(check!)).toMatch(/MX +ok +bounces\.example\.org/);
 
   writeFileSync(join(site.directory, 'webhook.mjs'), blockWith(PAGE, 'createServer'));
-  for (const command of [...commandsIn(3), ...commandsIn(4)]) await site.run(command);
+  for (const command of commandsIn(3).slice(0, -1)) await site.run(command);
+  await site.until(commandsIn(3).at(-1)!, /has accepted the test event/);
+  for (const command of commandsIn(4)) await site.run(command);
   await site.until(commandsIn(4).at(-1)!, /<ann@example\.net> delivered/);
   expect(await site.run('dkimverify < mailbox/ann@example.net')).toContain('signature ok');
 
   const [send, failures, suppressions] = commandsIn(5);
   await site.run(send!);
-  expect(await site.until(failures!, /bounced/)).toBe(blockWith(PAGE, 'bounced late,'));
+  expect(await site.until(failures!, /bounced/)).toBe(blockWith(PAGE, 'bounced: Permanent'));
   await site.until(suppressions!, /nobody@example\.net +bounce/);
   await site.run(send!);
   await site.until('helios-cli queue history --outcome discarded', /suppression list/);

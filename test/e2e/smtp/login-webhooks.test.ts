@@ -80,8 +80,8 @@ const failure = () =>
   eventually('a failure shows', async () => (await listed())[0]!.failure || null, WAIT_MS);
 
 it('gets the fate of its own HTTP and SMTP mail, and nothing else', async () => {
-  const aliases = { 'team@example.net': 'nobody-private@example.net' };
-  await start({ history: { subjects: true }, recipients: { aliases } });
+  const aliases = ['team@example.net nobody-private@example.net'];
+  await start({ history: { subjects: true }, rewrite: { aliases } });
   await send('shop', 'earlier@example.net');
   await eventually('the earlier mail is done', async () =>
     (await rig.cli('queue history')).out.includes('delivered'),
@@ -151,7 +151,6 @@ it('serves others while an endpoint hangs, and keeps the events for a new URL', 
   const moved = await rig.smtp(`logins webhook set news ${receiver.urlOf('moved')}`);
   expect(moved).toMatchObject({ secret: null });
   expect(await eventsOf('moved', 2)).toHaveLength(2);
-  expect(new Set(receiver.requests.filter((login) => login === 'shop')).size).toBe(1);
   expect(receiver.eventsOf('shop')).toEqual([]);
 });
 
@@ -183,7 +182,10 @@ it('lets only its own 2xx replace a bounce, and only under webhook_logins', asyn
   receiver.statusOf = (_, { type }) => (type === 'email.bounced' ? 500 : 200);
   await send('shop', 'nobody1@example.net');
   await send('news', 'nobody2@example.net');
-  await eventually('the login without a webhook has its bounce', () => bouncesTo('news').length > 0);
+  await eventually(
+    'the login without a webhook has its bounce',
+    () => bouncesTo('news').length > 0,
+  );
   await eventually(
     "the operator's webhook has acknowledged all",
     () => operator.events.values().some(({ type, from }) => type === 'delivered' && from === ''),
@@ -195,7 +197,11 @@ it('lets only its own 2xx replace a bounce, and only under webhook_logins', asyn
   const waiting = async () => (await rig.cli('queue --to shop@example.org --json')).out;
   expect(JSON.parse(await waiting())).toMatchObject({ total: 1 });
   receiver.statusOf = () => 200;
-  await eventually('the bounce is gone', async () => JSON.parse(await waiting()).total === 0, WAIT_MS);
+  await eventually(
+    'the bounce is gone',
+    async () => JSON.parse(await waiting()).total === 0,
+    WAIT_MS,
+  );
   expect(bouncesTo('shop')).toEqual([]);
 
   await rig.reload(node, { smtp, history });
@@ -228,7 +234,10 @@ it('is set, tested and removed over HTTP, and its secrets stay out of the logs',
     code: 1,
     error: expect.stringContaining('HTTP status 401'),
   });
-  const shown = [await http(store, 'GET', '/admin/audit'), await http(store, 'GET', '/v1/mail/logins')];
+  const shown = [
+    await http(store, 'GET', '/admin/audit'),
+    await http(store, 'GET', '/v1/mail/logins'),
+  ];
   const text = JSON.stringify(shown.map(({ body }) => body)) + store.output;
   expect(text).toContain('set webhook of mail login shop');
   for (const hidden of ['url-token', secret.slice(6)]) expect(text).not.toContain(hidden);

@@ -3,6 +3,7 @@
 
 import { checkFates } from './fate-checks.js';
 import type { Submission } from './ledger.js';
+import { checkLoginWebhooks } from './login-webhooks.js';
 import { checkOutcomes, maySkip } from './outcome-checks.js';
 import { USERS } from './settings.js';
 import type { HistoryEvent } from './store-view.js';
@@ -34,6 +35,7 @@ export async function checkRun(world: MailWorld, findings: readonly string[]): P
   return [
     ...checkOutcomes(world, failed),
     ...checkFates(world),
+    ...checkLoginWebhooks(world),
     ...checkDelayWarnings(world),
     ...checkAdmission(world),
     ...checkOrders(world),

@@ -31,6 +31,8 @@ const HTTP_MS = 20;
 export class Internet {
   readonly providers = new Map<string, Provider>();
   readonly webhook = new WebhookEndpoint();
+  /** The IDs that each login's own webhook has acknowledged. It fails as often as `webhook`. */
+  readonly loginWebhooks = new Map<string, Set<string>>();
   readonly #loop: SimLoop;
   readonly #ledger: Ledger;
   readonly #chance: Chance;
@@ -136,6 +138,9 @@ export class Internet {
     } else if (this.#chance.of(this.webhook.failureRate)) {
       this.#ledger.count('webhook failure');
       status = 503;
+    } else if (url instanceof URL && url.pathname.startsWith('/logins/')) {
+      this.#ledger.count('event for a login');
+      this.loginWebhooks.get(url.pathname.split('/')[2]!)!.add(String(call.headers!['svix-id']));
     } else {
       const event: HistoryEvent = JSON.parse(String(call.body)).data;
       if (this.webhook.rejects(event)) status = 500;

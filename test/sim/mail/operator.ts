@@ -5,7 +5,7 @@ import { RedisJobStore } from '../../../src/client/jobs/store.js';
 import type { Finding } from '../../../src/diagnostics/findings.js';
 import { SlotStore } from '../../../src/mail/deliver/scheduling/slot-store.js';
 import { MAIL_CHECKS } from '../../../src/mail/diagnostics/checks.js';
-import { loginWithoutPassword } from '../../../src/mail/lists/login-record.js';
+import { type LoginRecord, loginWithoutPassword } from '../../../src/mail/lists/login-record.js';
 import { SealedStore } from '../../../src/mail/lists/sealed-store.js';
 import { Sealer } from '../../../src/mail/lists/sealing.js';
 import { SETTINGS_NAME } from '../../../src/mail/lists/settings-record.js';
@@ -73,8 +73,18 @@ export class Operator {
   }
 
   disableLogin(name: string): Promise<boolean> {
-    const disabled = { ...loginWithoutPassword(name), isDisabled: true };
-    return this.#act('disable', name, () => this.#sealed.update('login', name, () => disabled));
+    const disable = (login: LoginRecord | null) => ({
+      ...(login ?? loginWithoutPassword(name)),
+      isDisabled: true,
+    });
+    return this.#act('disable', name, () => this.#sealed.update('login', name, disable));
+  }
+
+  /** The logins are in the nodes' files, so the record has nothing but the webhook. */
+  async setWebhook(name: string): Promise<void> {
+    const since = Math.floor(this.#process.now());
+    const webhook = { url: `https://app.test/logins/${name}`, key: 'A'.repeat(32), since };
+    await this.#sealed.update('login', name, () => ({ ...loginWithoutPassword(name), webhook }));
   }
 
   /** Leaves it to the nodes to hold the mail, as if all of it had been in delivery. */

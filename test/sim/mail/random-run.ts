@@ -111,6 +111,10 @@ class RandomStory {
     const chance = this.#chance;
     const { site } = this.#traits;
     const reports = buildSite(world, site);
+    for (const login of world.node(1).files.config.listSecrets.length > 0 ? USERS : []) {
+      world.internet.loginWebhooks.set(login, new Set());
+      await world.finish(world.operator.setWebhook(login));
+    }
     for (const provider of new Set(DOMAINS.map((domain) => world.nextHop(domain)))) {
       this.#shape(provider);
     }

@@ -58,6 +58,11 @@ export class StoreView {
     return all - Number(this.#store.call('zcard', `${QUEUE}dead`));
   }
 
+  /** True if events wait for the webhook of a login. */
+  get hasOutboxes(): boolean {
+    return this.#store.call('exists', `${QUEUE}history:outboxes:due`) === 1;
+  }
+
   /** True if an entry is being delivered, or waits for nothing but a worker. */
   get hasActiveMail(): boolean {
     return this.queued > Number(this.#store.call('zcard', `${QUEUE}delayed`));

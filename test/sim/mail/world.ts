@@ -10,6 +10,7 @@ import { Chance } from './chance.js';
 import { checkRun, leftoverKeys, NOTICE_MS } from './checks.js';
 import { Internet } from './internet.js';
 import { type Disturbance, Ledger } from './ledger.js';
+import { unsentLoginEvents } from './login-webhooks.js';
 import { MailMachine } from './machine.js';
 import { Operator } from './operator.js';
 import type { Provider, SessionStep } from './provider.js';
@@ -271,8 +272,12 @@ export class MailWorld {
     this.#report([`progress: still queued: ${entries.join('\n') || 'a sender'}`]);
   }
 
-  /** The events that the webhook should get, and has not. */
+  /** The events that the webhooks should get, and have not. */
   unsentEvents(): string[] {
+    return [...this.#unsentToOperator(), ...unsentLoginEvents(this)];
+  }
+
+  #unsentToOperator(): string[] {
     const { webhooks } = this.node(1).files.config;
     const mayHaveLostEvents = this.ledger.wasDisturbed(null, ['flush', 'full store']);
     if (webhooks.length === 0 || mayHaveLostEvents) return [];

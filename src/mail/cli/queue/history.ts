@@ -167,7 +167,7 @@ export function timelineLines({ recipients }: MessageHistory): string[] {
 }
 
 function recipientText({ to, originalTo }: MailEvent): string {
-  return originalTo === undefined ? `<${to}>` : `<${to}> (for ${originalTo.join(', ')})`;
+  return originalTo?.length ? `<${to}> (for ${originalTo.join(', ')})` : `<${to}>`;
 }
 
 function eventText(event: MailEvent): string {

@@ -26,10 +26,20 @@ let namespace: string;
 let serial = 1_000;
 
 async function fill(login: string, count: number, cursor?: string): Promise<void> {
-  const event = { type: 'delivered', queueId: 'q', from: 'ü@a.test', to: 'b@b.test', at: 0 } as const;
+  const event = {
+    type: 'delivered',
+    queueId: 'q',
+    from: 'ü@a.test',
+    to: 'b@b.test',
+    at: 0,
+  } as const;
   const events = Array.from({ length: count }, () => ({ ...event, id: `${++serial}-0` }));
   const range = [cursor ?? (await outboxes.cursor()), `${serial}-0`] as const;
-  await outboxes.fill(range, events.map((one) => [login, one]), BYTES_MAX);
+  await outboxes.fill(
+    range,
+    events.map((one) => [login, one]),
+    BYTES_MAX,
+  );
 }
 
 const lease = (owner: string, ms = HOUR_MS) => outboxes.exchange(owner, ms, [], []);
@@ -60,7 +70,9 @@ describe.for(STORES.filter(({ isMissing }) => !isMissing))('on $name', ({ start 
     expect(waiting + dropped).toBe(1_000);
     expect(Number(await bytes())).toBeLessThanOrEqual(BYTES_MAX);
     expect(await webhookFindings(store, namespace)).toMatchObject([
-      { what: `the webhook is behind for login dead (${waiting} events waiting, ${dropped} dropped)` },
+      {
+        what: `the webhook is behind for login dead (${waiting} events waiting, ${dropped} dropped)`,
+      },
     ]);
     for (const login of ['dead', 'shop']) await purgeLoginEvents(store, namespace, login);
     expect([await bytes(), await keysLeft()]).toEqual(['0', []]);

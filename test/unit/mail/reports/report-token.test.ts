@@ -67,3 +67,16 @@ it('knows 100 recipients, and fits into a line with a Message-ID of any length',
     expect(['Reader99@xn--bcher-kva.test', 'eve@b.test'].map(hasRecipient)).toEqual([true, false]);
   }
 });
+
+it('tells that a recipient is the target of an alias, even if it cannot name the alias', () => {
+  const envelope = { ...MESSAGE.envelope, originals: [['ann@b.test', ['team@a.test']]] as const };
+  const aliasIn = (recipients: string[], messageId = '') =>
+    open(
+      tokensAt(0).issue('transaction', QUEUE_ID, { ...MESSAGE, envelope, messageId }, recipients)
+        .field,
+    )!.originalTo;
+  expect(aliasIn(['ann@b.test'])).toEqual(['team@a.test']);
+  expect(aliasIn(['ann@b.test'], 'x'.repeat(640))).toEqual([]);
+  expect(aliasIn(['bob@b.test', 'ann@b.test'])).toEqual([]);
+  expect(aliasIn(['bob@b.test', 'eve@b.test'])).toBeUndefined();
+});

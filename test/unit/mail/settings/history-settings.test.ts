@@ -37,7 +37,7 @@ bounces: { webhook_logins: [${login}] }`);
   expect(load('news')).toThrow('does not filter out this mail');
 });
 
-it("needs no webhook in the settings if the logins can have their own, and refuses * otherwise", () => {
+it('needs no webhook in the settings if the logins can have their own, and refuses * otherwise', () => {
   const bounces = 'bounces: { webhook_logins: ["*", shop] }';
   expect(() => mailConfigOf(`${bounces}\nlists: { secret: ${'s'.repeat(32)} }`)).not.toThrow();
   expect(() => mailConfigOf(`${bounces}\nhistory: { webhooks: [{ ${HOOK} }] }`)).toThrow(
