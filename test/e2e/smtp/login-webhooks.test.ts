@@ -127,7 +127,12 @@ it('gets the fate of its own HTTP and SMTP mail, and nothing else', async () => 
 
   await eventsOf('news', 2);
   await rig.smtp('suppressions add busy@example.net --login news');
-  await rig.cli('queue retry --login news --yes');
+  // The first attempts rely on the check at RCPT.
+  await eventually(
+    'an attempt sees the opt-out',
+    () => rig.cli('queue retry --login news').then(() => receiver.eventsOf('news').length > 2),
+    WAIT_MS,
+  );
   expect(await eventsOf('news', 3)).toEqual(
     ['delivery_delayed', 'sent', 'suppressed'].map((type) => `busy@example.net email.${type}`),
   );

@@ -170,6 +170,8 @@ function checkFindings(
   const isTrue = (finding: string): boolean => {
     const machine = machines.find(({ name }) => finding.includes(`SMTP node ${name}`));
     if (UNREPORTED.test(finding)) return hasUnreported;
+    // The records that hold the webhooks have the names of logins in the files.
+    if (/files take precedence/.test(finding)) return world.internet.loginWebhooks.size > 0;
     if (/% complaints/.test(finding))
       return world.view.history().some(({ type }) => type === 'complained');
     if (/dropped before|webhook/.test(finding)) return hadTrouble('full store', 'flush', 'webhook');

@@ -25,6 +25,7 @@ import { jobs } from './jobs.js';
 import { diskWrites, idle } from './light-load.js';
 import { compileLoad } from './load-client.js';
 import { loading } from './loading.js';
+import { loginWebhooks } from './login-webhooks.js';
 import { mailCosts } from './mail-costs.js';
 import { mailHistory } from './mail-history.js';
 import { mailLists } from './mail-lists.js';
@@ -101,6 +102,7 @@ const BENCHMARKS: Readonly<Record<string, Benchmark>> = {
     run: mailHistory,
     baseline: 'reference',
   },
+  webhooks: { about: '1,000 logins with a webhook', run: loginWebhooks, baseline: 'one login' },
   mail: { about: 'fixed costs of a mail node', run: mailCosts, baseline: '0.4.0' },
   platform: {
     about: 'upper bound for synced writes in Node',
