@@ -1,12 +1,12 @@
 // Sets, tests and removes the webhook of a stored login.
 
-import { randomBytes } from 'node:crypto';
 import { RefusedChangeError } from '../../base/refused-change.js';
 import { storeTime } from '../../client/jobs/store.js';
 import { foldCase } from '../access/auth.js';
 import { LoginOutboxes } from '../history/login-outboxes.js';
 import { resendTarget } from '../history/resend-event.js';
 import { parseWebhookUrl, postEvent, WEBHOOK_URL } from '../history/webhook-request.js';
+import { generateWebhookKey } from '../lists/login-record.js';
 import { newQueueId } from '../queue/queue.js';
 import { noSuchRecord, type SealedAccess } from './list-access.js';
 import { updateLogin } from './logins.js';
@@ -22,7 +22,7 @@ export async function setWebhook(
   const url = parseWebhookUrl(given.url.trim());
   if (url === null || url.length > URL_LENGTH_MAX)
     throw new RefusedChangeError('invalid', `the URL is not valid; expected ${WEBHOOK_URL}`);
-  const newKey = randomBytes(32).toString('base64');
+  const newKey = generateWebhookKey();
   const now = await storeTime(access.store);
   let key = newKey;
   await updateLogin(access, name, (login) => {

@@ -7,7 +7,6 @@ import { entropyOf } from '../../client/jobs/store.js';
 import type { Timer } from '../../platform/time/clock.js';
 import { settledWithin } from '../../platform/time/deadline.js';
 import { type LoginScope, loginScopeOf } from '../address/login-scope.js';
-import type { LoginWebhook } from '../lists/login-record.js';
 import { decodeEvents } from './events.js';
 import type { MailEvent } from './history-types.js';
 import { LoginOutboxes, type OutboxLease, type OutboxResult } from './login-outboxes.js';
@@ -16,6 +15,7 @@ import { hasResendEvent, resendTarget } from './resend-event.js';
 import { type HistoryCommands, historyKeys, readAfter, timeOf } from './streams.js';
 import { HistoryView } from './view.js';
 import { WebhookEndpoint, type WebhookEndpointOptions } from './webhook-endpoint.js';
+import type { LoginWebhook } from './webhook-request.js';
 
 /** A node's copy of the stored logins. */
 export interface WebhookDirectory {

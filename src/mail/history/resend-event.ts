@@ -1,8 +1,7 @@
 // Presents a history event as an event of Resend, which is the format of a login's own webhook. The
 // reader is a customer, so an event shows nothing of the nodes, and never the target of an alias.
 
-import { uuidOf } from '../message/queue-uuid.js';
-import { timeOfQueueId } from '../queue/queue.js';
+import { timeOfUuid, uuidOf } from '../message/queue-uuid.js';
 import type { MailEvent, MailEventType } from './history-types.js';
 import type { WebhookFormat, WebhookTarget } from './webhook-request.js';
 
@@ -30,12 +29,13 @@ export function hasResendEvent({ type, feedbackType }: MailEvent): boolean {
 
 export function resendEvent(event: MailEvent): object {
   const { type, queueId, at, messageId, from, to, originalTo, subject = '', tags } = event;
+  const id = uuidOf(queueId);
   return {
     type: event.suppressed ? 'email.suppressed' : RESEND_TYPES[type],
     created_at: new Date(at).toISOString(),
     data: {
-      created_at: new Date(timeOfQueueId(queueId) || at).toISOString(),
-      email_id: uuidOf(queueId),
+      created_at: new Date(timeOfUuid(id) ?? at).toISOString(),
+      email_id: id,
       message_id: messageId === undefined ? '' : `<${messageId}>`,
       from,
       to: originalTo ?? [to].filter(Boolean),

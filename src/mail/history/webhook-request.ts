@@ -27,6 +27,15 @@ export interface WebhookTarget extends WebhookFilter {
   readonly format?: WebhookFormat;
 }
 
+/** A login's own webhook, as its record holds it. */
+export interface LoginWebhook {
+  readonly url: string;
+  /** The signing key in base64. */
+  readonly key: string;
+  /** It gets the events from this time on, in Unix ms on the store's clock. */
+  readonly since: number;
+}
+
 export interface WebhookResult {
   /** `rejected` may concern only this event. `unavailable` and `gone` concern the endpoint. */
   readonly is: 'sent' | 'rejected' | 'unavailable' | 'gone';

@@ -6,11 +6,12 @@ import { singleFlight } from '../../base/async/single-flight.js';
 import { reasonOf } from '../../base/errors.js';
 import { StoreUnavailableError } from '../../client/connection/store.js';
 import type { Logger } from '../../observe/logger.js';
+import type { LoginWebhook } from '../history/webhook-request.js';
 import type { DkimKey, StoredDkimKeys } from '../message/dkim.js';
 import { CachedList } from './cached-list.js';
 import { CachedSettings } from './cached-settings.js';
 import { type DomainRecord, keyInState, withVanishedKey } from './domain-record.js';
-import { type LoginWebhook, withVanishedLogin } from './login-record.js';
+import { withVanishedLogin } from './login-record.js';
 import type { SealedStore } from './sealed-store.js';
 
 /** The names of records that were added, changed or removed. */

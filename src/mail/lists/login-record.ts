@@ -2,15 +2,8 @@
 // safe, and thousands of clients can log in at once.
 
 import { createHash, randomBytes } from 'node:crypto';
+import type { LoginWebhook } from '../history/webhook-request.js';
 import type { LoginSummary } from '../list-types.js';
-
-export interface LoginWebhook {
-  readonly url: string;
-  /** The signing key in base64. */
-  readonly key: string;
-  /** It gets the events from this time on, in Unix ms on the store's clock. */
-  readonly since: number;
-}
 
 export interface LoginRecord {
   readonly name: string;
@@ -27,6 +20,10 @@ export interface LoginRecord {
 
 export function generatePassword(): string {
   return randomBytes(20).toString('hex');
+}
+
+export function generateWebhookKey(): string {
+  return randomBytes(32).toString('base64');
 }
 
 export function passwordDigest(password: string): string {

@@ -20,6 +20,12 @@ export function queueIdOf(id: string): string {
   return base36Of(digits.slice(0, 12), 9) + base36Of(digits.slice(12), 13) + id.slice(uuid.length);
 }
 
+/** In Unix ms; null for any other text. */
+export function timeOfUuid(id: string): number | null {
+  const [uuid, high, low] = UUID.exec(id) ?? [];
+  return uuid === undefined ? null : Number.parseInt(`${high}${low}`, 16);
+}
+
 function hexOf(base36: string, length: number): string {
   let number = 0n;
   for (const digit of base36) number = number * 36n + BigInt(Number.parseInt(digit, 36));

@@ -414,7 +414,10 @@ export interface SharedMailSettings {
     readonly return_domains?: Texts | undefined;
     /** Logins whose SMTP mail leaves with an envelope sender in a return domain; *: all logins. */
     readonly return_path_logins?: Texts | undefined;
-    /** Logins that get no bounce for a failure that a webhook acknowledges within an hour. */
+    /**
+     * Logins that get no bounce for a failure that a webhook acknowledges within an hour; *: all
+     * with their own webhook.
+     */
     readonly webhook_logins?: Texts | undefined;
     /**
      * Sender addresses or domains that get no bounce for a failure that a webhook acknowledges

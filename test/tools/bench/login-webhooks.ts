@@ -18,9 +18,9 @@ import { cpuMs, measureInTurn, selectParts } from './replicated-pair.js';
 
 const SECRET = 'the-secret-of-this-benchmark-0123456789';
 const LOGINS = 1_000;
-const MESSAGES = 1_000;
-const CLIENTS = 8;
-const IDLE_SECONDS = 4;
+const MESSAGES = 500;
+const CLIENTS = 10;
+const IDLE_SECONDS = 3;
 const WAIT_MS = 60_000;
 const MAIL = {
   from: 'a@example.org',
@@ -162,12 +162,13 @@ async function* costs(rounds: number): AsyncGenerator<Figure> {
 async function* delays(): AsyncGenerator<Figure> {
   const site = await Site.start(LOGINS, 2);
   const sendMany = async (count: number): Promise<void> => {
-    for (let sent = 0; sent < count; sent += 1) await Promise.all([site.send(), sleep(15)]);
+    for (let sent = 0; sent < count; sent += 10)
+      await Promise.all([sleep(200), ...Array.from({ length: 10 }, () => site.send())]);
   };
   try {
-    await sendMany(LOGINS);
-    await Promise.all([site.nodes[0]!.daemon.kill(), sendMany(LOGINS / 2)]);
-    await Promise.all([(await site.cluster.leader()).kill(), sendMany(LOGINS / 2)]);
+    await sendMany(LOGINS / 2);
+    await Promise.all([site.nodes[0]!.daemon.kill(), sendMany(LOGINS / 4)]);
+    await Promise.all([(await site.cluster.leader()).kill(), sendMany(LOGINS / 4)]);
     await eventually('all events arrive', () => site.missing === 0, WAIT_MS).catch(() => {});
     const ms = [...site.receiver.accepted.values()].map(
       ({ event, at }) => at - Date.parse(event.created_at),

@@ -3,6 +3,7 @@
 import { expect, it } from 'vitest';
 import type { MailEvent } from '../../../../src/mail/history/history-types.js';
 import { hasResendEvent, resendEvent } from '../../../../src/mail/history/resend-event.js';
+import { newQueueId } from '../../../../src/mail/queue/queue.js';
 
 const EVENT = { id: '1-0', at: 1, queueId: 'q', from: 'a@a.test', to: 'b@b.test' };
 
@@ -37,6 +38,14 @@ it('reports complaints, but no other feedback and no hold', () => {
   expect(events.filter(hasResendEvent).map(resendEvent)).toMatchObject([
     { type: 'email.complained' },
   ]);
+});
+
+it('dates the message by its queue ID, and the event by itself', () => {
+  const queueId = newQueueId(Date.parse('2027-01-02T03:04:05.678Z'));
+  expect(resendEvent({ ...EVENT, type: 'delivered', queueId })).toMatchObject({
+    created_at: '1970-01-01T00:00:00.001Z',
+    data: { created_at: '2027-01-02T03:04:05.678Z' },
+  });
 });
 
 it('hides the target of an alias whose name is not known any more', () => {
