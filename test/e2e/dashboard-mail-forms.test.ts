@@ -145,7 +145,9 @@ describe.skipIf(!HAS_BROWSER)('the mail forms of the dashboard', { timeout: 120_
       'From: a@a.test\r\n\r\n.',
     ])
       await client.say(line);
-    await row('HTTP status 503').getByText(/^\d waiting$/).waitFor();
+    await row('HTTP status 503')
+      .getByText(/^\d waiting$/)
+      .waitFor();
     await open('Remove webhook', 'shop');
     await save();
     await row('127.0.0.1').waitFor({ state: 'detached' });

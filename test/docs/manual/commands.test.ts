@@ -37,6 +37,7 @@ const PAGES_TESTED_ELSEWHERE: Readonly<Record<string, string>> = {
   'docs/operate/backup.md':
     'test/docs/manual/backup.test.ts and restore-runbooks.ts, and test/e2e/backup.test.ts',
   'docs/mail/shared-lists.md': 'test/docs/manual/shared-lists.test.ts and production.test.ts',
+  'docs/mail/history.md': 'needs an endpoint: test/e2e/smtp/login-webhooks.test.ts',
   'docs/mail/transactional.md': 'test/docs/manual/transactional.test.ts',
   'docs/mail/customers.md': 'test/docs/manual/transactional.test.ts',
   'docs/mail/rate-limits.md': 'needs used limits: test/integration/cli/limits.test.ts',
