@@ -14,7 +14,7 @@ import { WEBHOOK_KEY } from '../../harness/webhook-receiver.js';
 import { CountingSink } from './counting-sink.js';
 import { atMost, type Bench, EXPECT_ZERO, type Figure, median } from './figure.js';
 import { prepareNode } from './relay.js';
-import { cpuMs, measureInTurn, selectParts } from './replicated-pair.js';
+import { cpuMs, inMemory, measureInTurn, selectParts } from './replicated-pair.js';
 
 const SECRET = 'the-secret-of-this-benchmark-0123456789';
 const LOGINS = 1_000;
@@ -52,7 +52,8 @@ class Site {
   }
 
   static async start(logins: number, nodes: number): Promise<Site> {
-    const site = new Site(await Cluster.start(3), await ResendReceiver.start(), logins);
+    const cluster = await inMemory(() => Cluster.start(3));
+    const site = new Site(cluster, await ResendReceiver.start(), logins);
     await site.#addLogins();
     const hop = await site.#sink.listen();
     for (let at = 0; at < nodes; at += 1) await site.#addNode(hop);
