@@ -1,7 +1,16 @@
 // The operator's view of the shared lists. It contains no secrets. This file has only types, so
 // that browser code can import it. Times are Unix time in ms.
 
-import type { WebhookHealth } from './history/history-types.js';
+/** The state of a login's own webhook. */
+export interface WebhookHealth {
+  /** The number of events in its outbox. */
+  readonly waiting: number;
+  readonly dropped: number;
+  /** Why the last request has failed; empty if it has succeeded. */
+  readonly failure: string;
+  /** It has failed or lagged for a minute, or has lost events within the last hour. */
+  readonly needsAttention: boolean;
+}
 
 export interface LoginSummary {
   readonly name: string;

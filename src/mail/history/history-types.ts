@@ -116,17 +116,6 @@ export interface HistoryPage {
   readonly oldestAt: number | null;
 }
 
-/** The state of a login's own webhook. */
-export interface WebhookHealth {
-  /** The number of events in its outbox. */
-  readonly waiting: number;
-  readonly dropped: number;
-  /** Why the last request has failed; empty if it has succeeded. */
-  readonly failure: string;
-  /** It has failed or lagged for a minute, or has lost events within the last hour. */
-  readonly needsAttention: boolean;
-}
-
 /** The events that are counted over time. */
 export type DeliveryEventType = 'accepted' | 'delivered' | 'deferred' | 'bounced' | 'expired';
 

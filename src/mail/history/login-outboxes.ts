@@ -15,9 +15,10 @@ import { writeEvenIfFull } from '../../client/jobs/full-store.js';
 import { script } from '../../client/jobs/lua.js';
 import { storeTime } from '../../client/jobs/store.js';
 import type { LoginScope } from '../address/login-scope.js';
+import type { WebhookHealth } from '../list-types.js';
 import { QueueLayout } from '../queue-layout.js';
 import { decodeEvents } from './events.js';
-import type { MailEvent, WebhookHealth } from './history-types.js';
+import type { MailEvent } from './history-types.js';
 import * as lua from './lua/texts.js';
 import { type HistoryCommands, historyKeys } from './streams.js';
 
