@@ -3,6 +3,7 @@
 import { type LoginWebhookOptions, LoginWebhooks } from '../history/login-webhooks.js';
 import { HistoryRecorder } from '../history/recorder.js';
 import type { HistoryCommands } from '../history/streams.js';
+import { webhookLookup } from '../history/webhook-lookup.js';
 import { type WebhookOptions, WebhookSender } from '../history/webhook-sender.js';
 import type { MailPlatform } from '../platform/mail-platform.js';
 import type { MailConfig } from '../settings/settings.js';
@@ -12,6 +13,7 @@ import type { SmtpMetrics } from '../telemetry/metrics.js';
 interface HistoryServiceParts
   extends Pick<WebhookOptions, 'store' | 'clock' | 'log' | 'random' | 'onAcknowledged'> {
   readonly httpRequest: MailPlatform['httpRequest'];
+  readonly dns: MailPlatform['dns'];
   readonly directory: LoginWebhookOptions['directory'];
   readonly owed: HistoryCommands;
   readonly config: () => MailConfig;
@@ -30,8 +32,10 @@ export class HistoryService {
     const { namespace } = config();
     this.#parts = parts;
     this.recorder = new HistoryRecorder({ store, owed, namespace, settings: config, clock, log });
+    const lookup = webhookLookup(parts.dns);
     this.#loginWebhooks = new LoginWebhooks({
       ...parts,
+      httpRequest: (url, call) => parts.httpRequest(url, { ...call, lookup }),
       namespace,
       settings: config,
       // A label for each login would make too many time series.

@@ -263,6 +263,7 @@ export class MailService {
       log: log.child('history'),
       random,
       httpRequest: platform.httpRequest,
+      dns: platform.dns,
       onAcknowledged: (events) => {
         const { namespace, nodeId } = this.#deps.config;
         const { queue, history, calls } = this;

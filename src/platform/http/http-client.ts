@@ -4,7 +4,7 @@
 import dns from 'node:dns/promises';
 import http from 'node:http';
 import https from 'node:https';
-import { isIP } from 'node:net';
+import { isIP, type LookupFunction } from 'node:net';
 import { Readable } from 'node:stream';
 import { urlToHttpOptions } from 'node:url';
 
@@ -39,6 +39,8 @@ export interface HttpCall {
   /** Resolves with an empty body as soon as the status and the headers have arrived. */
   readonly ignoresBody?: boolean;
   readonly signal?: AbortSignal;
+  /** Default: the operating system's resolver */
+  readonly lookup?: LookupFunction;
 }
 
 export interface HttpReply {
@@ -62,6 +64,7 @@ export async function httpRequest(url: URL | ResolvedUrl, call: HttpCall): Promi
     headers,
     ca,
     signal: call.signal,
+    lookup: call.lookup,
     agent: keepAlive ? undefined : false,
   });
   const timers: NodeJS.Timeout[] = [];
