@@ -4,6 +4,7 @@
 import MimeNode from 'nodemailer/lib/mime-node';
 import { isAscii } from '../address/domains.js';
 import { recipientDsn } from '../message/dsn.js';
+import { originalsOf } from '../message/envelope.js';
 import { formatDate, headerOf, QUEUE_ID_HEADER } from '../message/message-head.js';
 import { type NewMessage, type QueuedMessage, rewrittenMailbox } from '../queue/queue.js';
 import { causeOf } from '../reply-causes.js';
@@ -35,6 +36,10 @@ export interface BounceInput {
   readonly retryUntil: number;
   /** The recipients to report on; at least one. */
   readonly notices: readonly RecipientNotice[];
+}
+
+interface ShownNotice extends RecipientNotice {
+  readonly orcpt: string | undefined;
 }
 
 const NOTICE_TEXTS = {
@@ -125,20 +130,34 @@ function returnsBody({ original, isWhole, notices, returnsToCatchAll }: BounceIn
   return envelope.dsn?.full ?? sizeBytes <= RETURNED_BYTES_MAX;
 }
 
-function explanation({ hostname, notices }: BounceInput, returnsAll: boolean): string {
+/** A login may be a customer, who must not learn an alias's target, or a reply that quotes it. */
+function shownNotices({ original: { facts }, notices }: BounceInput): ShownNotice[] {
+  return notices.flatMap((notice) => {
+    const { to, action, code } = notice;
+    const { orcpt } = recipientDsn(facts.envelope.dsn ?? {}, to);
+    const aliases = facts.user ? originalsOf(facts.envelope, to) : undefined;
+    if (aliases === undefined) return { ...notice, orcpt };
+    const reason = `${enhancedCode(code, notice.reason)} Status of a mailbox behind this alias`;
+    return aliases.map((alias) => ({ to: alias, action, code, reason, orcpt }));
+  });
+}
+
+function explanation(input: BounceInput, returnsAll: boolean): string {
+  const notices = shownNotices(input);
   const sections = ACTIONS.flatMap((action) => {
     const about = notices.filter((one) => one.action === action);
     if (about.length === 0) return [];
     const recipients = about
       .map((one) => `<${one.to}>\n${replyAttribution(one)}    ${one.reason}\n\n`)
       .join('');
-    return [`Your message ${NOTICE_TEXTS[action].text(hostname)}\n\n${recipients}`];
+    return [`Your message ${NOTICE_TEXTS[action].text(input.hostname)}\n\n${recipients}`];
   });
   const returned = returnsAll ? 'your message' : 'the header of your message';
   return `${sections.join('')}A report for mail programs and ${returned} are attached.\n`;
 }
 
-function statusReport({ hostname, original, notices, retryUntil }: BounceInput): string {
+function statusReport(input: BounceInput): string {
+  const { hostname, original, retryUntil } = input;
   const { dsn = {} } = original.facts.envelope;
   const message = [
     ...(dsn.envid === undefined ? [] : [`Original-Envelope-Id: ${dsn.envid}`]),
@@ -146,8 +165,8 @@ function statusReport({ hostname, original, notices, retryUntil }: BounceInput):
     `${QUEUE_ID_HEADER}: ${original.id}`,
     `Arrival-Date: ${formatDate(original.facts.receivedAt)}`,
   ];
-  const recipients = notices.map((notice) => {
-    const { orcpt } = recipientDsn(dsn, notice.to);
+  const recipients = shownNotices(input).map((notice) => {
+    const { orcpt } = notice;
     return [
       ...(orcpt === undefined ? [] : [`Original-Recipient: ${orcpt.replace(';', '; ')}`]),
       `Final-Recipient: ${typedAddress(notice.to)}`,

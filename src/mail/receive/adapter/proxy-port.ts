@@ -105,7 +105,8 @@ export class ProxyPort {
       this.problem = '';
     }
     if (this.#timer === null || !presence.isRunning) this.#stopListening();
-    log.info(this.port === 0 ? 'Closed proxy.port' : 'Opened proxy.port', { port: this.port });
+    if (this.port === 0) log.info('Closed proxy.port');
+    else log.info('Opened proxy.port', { port: this.port });
     onChange();
   });
 

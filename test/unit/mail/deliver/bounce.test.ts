@@ -54,6 +54,19 @@ describe('a bounce', () => {
     expect([end, ...rest]).toEqual(['--\r\n']);
   });
 
+  it("tells a login the status of an alias, and only other senders the alias's target", async () => {
+    const envelope = { ...FACTS.envelope, originals: [['bob@y.test', ['team@x.test']]] as const };
+    const notice = { ...INPUT.notices[0]!, reason: '550 5.1.1 <bob@y.test>', server: 'mx.y.test' };
+    const textFor = async (user: string): Promise<string> => {
+      const original = { ...INPUT.original, facts: { ...FACTS, envelope, user } };
+      return (await partsOf({ ...INPUT, original, notices: [notice] })).join();
+    };
+    const text = await textFor('shop');
+    expect(text).toContain('Recipient: rfc822; team@x.test\r\nAction: failed\r\nStatus: 5.1.1');
+    expect(text).not.toContain('y.test');
+    expect(await textFor('')).toContain('Final-Recipient: rfc822; bob@y.test');
+  });
+
   it('is addressed to the sender and has a null return path', async () => {
     const { facts, body } = await composeBounce(INPUT);
     expect(facts.envelope).toMatchObject({ from: '', to: ['alice@x.test'] });
