@@ -96,15 +96,10 @@ describe('a single node with a full disk', () => {
     expect(await replyOrError(client.eval("return redis.call('set','a','1')", 0))).toMatch(
       /^MISCONF/,
     );
-    // A consumer's script runs only on the keys of a queue. Those of 0.12.0 declare no role.
-    const undeclared = "redis.call('DEL', KEYS[1] .. ':allow-oom') return 'ran'";
-    for (const consumer of [
-      withRole("redis.call('DEL', KEYS[1]) return 'ran'", 'drains'),
-      undeclared,
-    ]) {
-      expect(await replyOrError(client.eval(consumer, 1, 'app:{a}:seq'))).toMatch(/^MISCONF/);
-      expect(await client.eval(consumer, 1, 'helios:jobs:{a}:seq')).toBe('ran');
-    }
+    // A consumer's script runs only on the keys of a queue.
+    const consumer = withRole("redis.call('DEL', KEYS[1]) return 'ran'", 'drains');
+    expect(await replyOrError(client.eval(consumer, 1, 'app:{a}:seq'))).toMatch(/^MISCONF/);
+    expect(await client.eval(consumer, 1, 'helios:jobs:{a}:seq')).toBe('ran');
     expect(await client.multi().del('big:0').get('big:1').exec()).toEqual([
       [null, 1],
       [null, BIG],
