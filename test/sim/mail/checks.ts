@@ -52,14 +52,18 @@ function hadStore({ ledger }: MailWorld, { process, startedAt, endedAt }: Submis
 }
 
 /** A warning that is delivered twice keeps its Message-ID. A resend is a new message. */
-function checkDelayWarnings({ ledger }: MailWorld): string[] {
+function checkDelayWarnings(world: MailWorld): string[] {
+  const { ledger } = world;
   const warningsAbout = new Map<string, Set<string>>();
   const unwanted: string[] = [];
   for (const { from, tag, text } of ledger.copies) {
     const message = ledger.submissions.find((one) => text.includes(`<${one.tag}@app.test>`));
     if (from !== '' || message === undefined) continue;
     for (const [, to] of text.matchAll(/Final-Recipient: rfc822; (\S+)\r\nAction: delayed/g)) {
-      const subject = `${message.tag} for ${to}`;
+      // A login is warned of its alias, once for each queue entry of the targets.
+      const isAlias = !world.mailboxesOf([to!]).includes(to!);
+      const entry = isAlias ? ` in ${/Queue-Id: (\S+)\r\nArrival/.exec(text)![1]}` : '';
+      const subject = `${message.tag} for ${to}${entry}`;
       if (message.keyIn === 'HTTP') unwanted.push(`delay warning about a request: ${subject}`);
       warningsAbout.set(subject, (warningsAbout.get(subject) ?? new Set<string>()).add(tag));
     }

@@ -217,7 +217,7 @@ function hasSteadyPeer({ machines, ledger }: MailWorld, from: number, to: number
 /** The sender has a bounce. If that was impossible, the message is kept for an operator. */
 function isReported(world: MailWorld, one: RecipientCase, failed: readonly MailEntry[]): boolean {
   const { ledger, view } = world;
-  const notices = noticesOf(world, one);
+  const notices = [...noticesOf(world, one), ...aliasNoticesOf(world, one)];
   if (notices.some(({ isRoutedBack }) => !isRoutedBack)) return true;
   if (isReportedByWebhook(world, one.submission, one.events)) return true;
   const hasLostBounce = view
@@ -249,4 +249,15 @@ function noticesOf(world: MailWorld, { submission, to }: RecipientCase): Copy[] 
       copy.text.includes(`<${submission.tag}@app.test>`) &&
       copy.text.includes(`Final-Recipient: rfc822; ${to}\r\nAction: failed`),
   );
+}
+
+/** A login is told of the alias that it wrote to, in a bounce about the target's queue entry. */
+function aliasNoticesOf(world: MailWorld, one: RecipientCase): Copy[] {
+  const { submission, to, events } = one;
+  if (submission.user === '') return [];
+  const aliases = submission.to.filter((given) => world.mailboxesOf([given]).includes(to));
+  const fields = events.map(({ entryId, queueId }) => `Queue-Id: ${entryId ?? queueId}\r\nArrival`);
+  return aliases
+    .flatMap((alias) => noticesOf(world, { ...one, to: alias }))
+    .filter(({ text }) => fields.some((field) => text.includes(field)));
 }
