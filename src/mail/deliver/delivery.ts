@@ -34,7 +34,6 @@ import {
 import { isRejected, type RecipientRefusal } from './replies/refusal.js';
 import type { Routing } from './routing/routing.js';
 import type { Deferral, Scheduler } from './scheduling/scheduler.js';
-import { fullMailboxesAfter } from './scheduling/warm-up.js';
 import type { SentTo } from './smtp/answers.js';
 import type { NextHops } from './smtp/next-hop.js';
 import { ANSWER_MS } from './smtp/phase-limits.js';
@@ -210,9 +209,10 @@ export class Delivery {
     const now = clock.now();
     const times = { number: message.attempt, startedAt: now - durationMs, now };
     const { id, facts } = message;
+    const planned = outcomeOf(this.#options, message, times, result, random);
     // The login may have been disabled during the attempt, and be enabled before the next one.
-    const isLoginHeld = !result.refused.every(isRejected) && (await orders.holdsMailOf(facts.user));
-    const outcome = outcomeOf(this.#options, message, { ...times, isLoginHeld }, result, random);
+    const isHeld = planned.deferred.length > 0 && (await orders.holdsMailOf(facts.user));
+    const outcome = isHeld ? { ...planned, isHeld } : planned;
     // A next hop that refuses our senders may still take the notices about that.
     if (outcome.delivered.length > 0 && facts.envelope.from !== '')
       queue.lastDeliveries.note(attempt.job.group, now);
@@ -291,7 +291,6 @@ export class Delivery {
       const rest = {
         ...handoverFacts(job, factsFor(facts, waiting), deferred),
         progress,
-        fullMailboxes: fullMailboxesAfter(facts, deferred),
         ...recorded,
       };
       return queue.retry(

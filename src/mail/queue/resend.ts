@@ -160,7 +160,6 @@ export function freshFacts(
     progress,
     isDelayTold,
     lastDeferral,
-    fullMailboxes,
     refusedFrom,
     sickSources,
     refusals,

@@ -39,11 +39,9 @@ export interface ScopedRoute {
   readonly user: LoginScope | undefined;
   /** That login, or else the envelope sender's domain. */
   readonly origin: string;
-  /** The envelope sender's domain, and its address without tags. A return path replaces neither. */
+  /** The envelope sender's domain, and its address without tags. */
   readonly sender: string;
   readonly address: string;
-  /** The domain of the return path, if the node has set one. */
-  readonly returnDomain?: string | undefined;
   /** Undefined if the recipients have several domains. */
   readonly domain: string | undefined;
   /** The recipient. The recipients of one transaction count as one mailbox. */
@@ -57,8 +55,6 @@ type ScopeKind =
   | 'namedSender'
   | 'sharedAddress'
   | 'sharedSender'
-  | 'namedReturn'
-  | 'sharedReturn'
   | 'sender'
   | 'userToDomain'
   | 'user'
@@ -112,12 +108,10 @@ export class PauseScopes {
   async routeOf(
     to: Destination,
     hosts: readonly string[],
-    mailFrom: string,
+    from: string,
     recipients: readonly string[],
     user: string,
-    clientSender?: string,
   ): Promise<ScopedRoute> {
-    const from = clientSender ?? mailFrom;
     const sender = sanitizeName(domainOf(from) || '<>');
     const scope = user ? loginScopeOf(user) : undefined;
     return {
@@ -131,7 +125,6 @@ export class PauseScopes {
       origin: scope ? `login ${scope}` : sender,
       sender,
       address: sanitizeName(stableSender(from.toLowerCase()) || '<>'),
-      returnDomain: clientSender && sanitizeName(domainOf(mailFrom)),
       domain: recipients.every((each) => domainOf(each) === to.domain) ? to.domain : undefined,
       mailbox: sanitizeName([...new Set(recipients.map(mailboxOf))].sort().join()),
     };
@@ -236,18 +229,15 @@ function namesMailbox({ mailbox }: ScopedRoute, reply: string): boolean {
  * out the envelope sender may concern every login that uses it.
  */
 function sendersNamedIn(route: ScopedRoute, reply: string): SuspectScope[] {
-  const { address, sender, domain, returnDomain } = route;
+  const { address, sender, domain } = route;
   const words = wordsOf(reply);
-  const domains = words.map((word) => word.slice(word.lastIndexOf('@') + 1));
   const ownDomain = suspect('namedSender');
   const sharedDomain = [ownDomain, suspect('sharedSender', 'origin')];
-  const blamesDomain = concerns('sender domain', reply);
+  if (concerns('sender domain', reply)) return words.includes(sender) ? sharedDomain : [ownDomain];
   // A limit for one pair of sender and recipient names both.
-  if (!blamesDomain && namesMailbox(route, reply)) return [];
-  if (returnDomain && returnDomain !== domain && domains.includes(returnDomain))
-    return [suspect('namedReturn'), suspect('sharedReturn', 'origin')];
-  if (blamesDomain) return words.includes(sender) ? sharedDomain : [ownDomain];
+  if (namesMailbox(route, reply)) return [];
   if (words.some((word) => stableSender(word) === address))
     return [suspect('namedAddress'), suspect('sharedAddress', 'origin')];
+  const domains = words.map((word) => word.slice(word.lastIndexOf('@') + 1));
   return sender !== domain && domains.includes(sender) ? sharedDomain : [];
 }
