@@ -17,7 +17,7 @@ import type { RecipientSessions } from './attempt-events.js';
 import type { Dispatcher } from './dispatcher.js';
 import { hasVerdict, kindOfReply, noVerdict, type RefusalKind } from './replies/refusal.js';
 import { STOPPING_REASON } from './replies/send-error.js';
-import { resigned } from './resigning.js';
+import { signedBody } from './resigning.js';
 import { connectionKey, type Destination, type Routing } from './routing/routing.js';
 import type { Deferral, DeliveryRequest, Scheduler } from './scheduling/scheduler.js';
 import { mergeResults, type SentTo } from './smtp/answers.js';
@@ -120,10 +120,12 @@ export class DeliveryAttempt {
     const results: SentTo[] = [];
     const skipped: SentTo[] = [];
     const pauses: Deferral[] = [];
-    const isLastAttempt = overdueMs >= 0;
+    const clientSender = facts.hasReturnPath ? facts.envelope.from : undefined;
+    const ofMessage = { user: facts.user, clientSender, isLastAttempt: overdueMs >= 0, overdueMs };
     for (const [to, recipients] of await this.#transactions()) {
       const mayStart = () => this.#mayStart(recipients);
-      const request = { to, recipients, user: facts.user, isLastAttempt, overdueMs, mayStart };
+      const wereFull = recipients.every((one) => facts.fullMailboxes?.includes(one));
+      const request = { ...ofMessage, to, recipients, wereFull, mayStart };
       if (results.length > 0) {
         results.push(await this.#sendFurther(content, { ...request, job: null }));
         continue;
@@ -142,10 +144,10 @@ export class DeliveryAttempt {
     return { is: 'tried', result: mergeResults([...results, ...skipped]) };
   }
 
-  async *#body(): AsyncGenerator<Buffer> {
-    const { queue, dkim } = this.#parts;
-    const job = this.message.facts.isResent ? await resigned(this.job, queue, dkim) : this.job;
-    yield* queue.body(job, this.#tokenField);
+  #body(): AsyncGenerator<Buffer> {
+    return this.message.facts.isOwn
+      ? signedBody(this.job, this.#tokenField, this.#parts)
+      : this.#parts.queue.body(this.job, this.#tokenField);
   }
 
   async #content(): Promise<MessageContent> {
@@ -185,8 +187,11 @@ export class DeliveryAttempt {
   /** Splits the recipients by destination, and by the number that it takes at once. */
   async #transactions(): Promise<[Destination, string[]][]> {
     const { routing, scheduler, isPoolRemoved } = this.#parts;
-    const { user, envelope, pool: acceptedPool } = this.message.facts;
-    const { from, to } = envelope;
+    const { user, envelope, pool: acceptedPool, fullMailboxes } = this.message.facts;
+    const { from } = envelope;
+    // A budget may allow only the first recipients.
+    const full = new Set(fullMailboxes);
+    const to = envelope.to.toSorted((a, b) => Number(full.has(a)) - Number(full.has(b)));
     const isUnknown = acceptedPool !== undefined && !routing.pools.has(acceptedPool);
     const keptPool = isUnknown && isPoolRemoved(this.message.facts) ? undefined : acceptedPool;
     const pool = routing.poolOf(user, from) ?? keptPool;

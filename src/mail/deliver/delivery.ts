@@ -34,6 +34,7 @@ import {
 import { isRejected, type RecipientRefusal } from './replies/refusal.js';
 import type { Routing } from './routing/routing.js';
 import type { Deferral, Scheduler } from './scheduling/scheduler.js';
+import { fullMailboxesAfter } from './scheduling/warm-up.js';
 import type { SentTo } from './smtp/answers.js';
 import type { NextHops } from './smtp/next-hop.js';
 import { ANSWER_MS } from './smtp/phase-limits.js';
@@ -209,10 +210,9 @@ export class Delivery {
     const now = clock.now();
     const times = { number: message.attempt, startedAt: now - durationMs, now };
     const { id, facts } = message;
-    const planned = outcomeOf(this.#options, message, times, result, random);
     // The login may have been disabled during the attempt, and be enabled before the next one.
-    const isHeld = planned.deferred.length > 0 && (await orders.holdsMailOf(facts.user));
-    const outcome = isHeld ? { ...planned, isHeld } : planned;
+    const isLoginHeld = !result.refused.every(isRejected) && (await orders.holdsMailOf(facts.user));
+    const outcome = outcomeOf(this.#options, message, { ...times, isLoginHeld }, result, random);
     // A next hop that refuses our senders may still take the notices about that.
     if (outcome.delivered.length > 0 && facts.envelope.from !== '')
       queue.lastDeliveries.note(attempt.job.group, now);
@@ -291,6 +291,7 @@ export class Delivery {
       const rest = {
         ...handoverFacts(job, factsFor(facts, waiting), deferred),
         progress,
+        fullMailboxes: fullMailboxesAfter(facts, deferred),
         ...recorded,
       };
       return queue.retry(

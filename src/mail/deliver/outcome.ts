@@ -1,10 +1,17 @@
 // Classifies each recipient of an attempt as delivered, deferred or permanently failed.
 
 import { assert } from '../../base/assert.js';
-import { ATTEMPTS_MAX, type QueuedMessage } from '../queue/queue.js';
-import { planRetry, type RetryProgress, type RetrySettings, roundOf } from '../queue/retry.js';
+import type { MessageFacts, QueuedMessage } from '../queue/queue.js';
+import { type RetryProgress, type RetrySettings, retryDelayMs, roundOf } from '../queue/retry.js';
 import { causeOf, type ReplyCause } from '../reply-causes.js';
-import type { MessageDecision } from './decision.js';
+import {
+  type MessageDecision,
+  type MessageProspect,
+  NO_ATTEMPTS_LEFT,
+  planRetry,
+  prospectOf,
+  TOO_OLD,
+} from './decision.js';
 import { isRejected, type RecipientRefusal } from './replies/refusal.js';
 import type { SendResult } from './smtp/sending.js';
 
@@ -32,6 +39,8 @@ export interface AttemptTimes {
   readonly number: number;
   readonly startedAt: number;
   readonly now: number;
+  /** The login was disabled with `--hold` during the attempt. */
+  readonly isLoginHeld?: boolean;
 }
 
 /** A last attempt that failed because of the store is repeated after this long. */
@@ -86,7 +95,7 @@ export function untriedOutcome(
     failed: expires ? refused : [],
     delayMs: 1,
     progress: { dueAt, early: early + 1, attempt },
-    reason: expires ? `too old for another attempt: ${reason}` : reason,
+    reason: expires ? `${TOO_OLD}: ${reason}` : reason,
   };
 }
 
@@ -112,7 +121,11 @@ function outcomeWithHolds(
   result: SendResult,
   random: () => number,
 ): DeliveryOutcome {
-  const mayHold = settings.holdsRefused && message.facts.isOwn && attempt.number < ATTEMPTS_MAX;
+  const { facts } = message;
+  const { number, now, isLoginHeld = false } = attempt;
+  const circumstances = { ageMs: now - facts.receivedAt, isLoginHeld };
+  const prospect = prospectOf(settings, { facts, attempt: number }, circumstances);
+  const mayHold = settings.holdsRefused && facts.isOwn && prospect.hasAttemptsLeft;
   const causes: readonly ReplyCause[] =
     settings.holdCauses?.map((name) => HELD_CAUSES[name]) ?? Object.values(HELD_CAUSES);
   const held = result.refused.filter(
@@ -121,7 +134,14 @@ function outcomeWithHolds(
   // Under a low rate limit, no attempt would ever reach all transactions of a long recipient list.
   if (held.length > 0) held.unshift(...result.refused.filter(({ is }) => is === 'untried'));
   const refused = result.refused.filter((one) => !held.includes(one));
-  const outcome = scheduledOutcome(settings, message, attempt, { ...result, refused }, random);
+  const outcome = scheduledOutcome(
+    settings,
+    facts,
+    prospect,
+    attempt,
+    { ...result, refused },
+    random,
+  );
   if (held.length === 0) return outcome;
   // A job is held as a whole, so the hold begins once its other recipients are settled.
   if (outcome.deferred.length > 0) return { ...outcome, deferred: [...outcome.deferred, ...held] };
@@ -139,13 +159,12 @@ function outcomeWithHolds(
 
 function scheduledOutcome(
   settings: RetrySettings,
-  { facts }: QueuedMessage,
+  facts: MessageFacts,
+  prospect: MessageProspect,
   attempt: AttemptTimes,
   { accepted, refused, reply, replies, notifies }: SendResult,
   random: () => number,
 ): DeliveryOutcome {
-  const { delayWarningMs } = settings;
-  const ageMs = attempt.now - facts.receivedAt;
   const { dueAt = 0, early = 0 } = facts.progress ?? {};
   const untried = refused.filter(({ is }) => is === 'untried');
   // Untried recipients go first next time, so that a deferred transaction cannot starve them.
@@ -158,22 +177,22 @@ function scheduledOutcome(
   const round = hasProgress ? 1 : roundOf(settings.retryScheduleMs, attempt.number - early);
   const isForPeer = temporary.some(({ is }) => is === 'for a peer');
   const next = ((): number | string => {
-    if (attempt.number >= ATTEMPTS_MAX) return 'no attempts left';
+    if (!prospect.hasAttemptsLeft) return NO_ATTEMPTS_LEFT;
     if (isForPeer) return 1;
     // The rest of a long recipient list only waits for its turn in the queue.
     if (hasProgress && untried.length > 0) return 1;
     if (isEarly) return Math.max(1, dueAt - attempt.now);
-    const planned = planRetry(settings, { attempt: round, ageMs }, random);
+    const planned = planRetry(prospect, retryDelayMs(settings.retryScheduleMs, round, random));
     const isStoreFault = temporary.some(({ is }) => is === 'store fault');
     return typeof planned === 'string' && isStoreFault ? STORE_FAULT_RETRY_MS : planned;
   })();
-  const isLast = typeof next === 'string';
-  const mayWait = ageMs < settings.maxAgeMs && attempt.number < ATTEMPTS_MAX;
+  const isHeld = prospect.isHeld && temporary.length > 0;
+  const isLast = typeof next === 'string' && !isHeld;
+  const mayWait = prospect.ending === null && prospect.hasAttemptsLeft;
   // The end of the schedule does not concern the recipients that were not offered.
   const unoffered = temporary.filter(({ is }) => mayWait && (is === 'untried' || is === 'paused'));
   const deferred = isLast ? unoffered : temporary;
-  const delayMs = isLast ? Math.sign(unoffered.length) : next;
-  const isWarningDue = delayWarningMs > 0 && ageMs >= delayWarningMs && facts.isDelayTold !== true;
+  const delayMs = typeof next === 'string' ? Math.sign(deferred.length) : next;
   const last = (temporary.length > 0 ? temporary : refused).at(-1)?.reason ?? '';
   return {
     delivered: accepted,
@@ -181,7 +200,8 @@ function scheduledOutcome(
     replies,
     notifies,
     deferred,
-    isLate: isWarningDue && deferred.some((one) => !one.isOverBudget),
+    isHeld,
+    isLate: prospect.warningInMs <= 0 && deferred.some((one) => !one.isOverBudget),
     failed: refused.filter((one) => !deferred.includes(one)),
     delayMs,
     progress: {

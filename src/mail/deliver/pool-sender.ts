@@ -54,10 +54,12 @@ export class PoolSender {
       pools.get(name)?.some(({ address }) => address === addressOfGroup(job.group));
     // A message that has moved stays, since greylisting expects a retry from the same address.
     const hasMoved = hasMessage(overflow) && !hasMessage(pool);
-    const first = await this.#sendFromPool(job, request, hasMoved ? overflow : pool, sendFrom);
+    const fromPool = () => this.#sendFromPool(job, { ...request, claim: job.id }, pool, sendFrom);
+    const fromOverflow = () => this.#sendFromPool(job, request, overflow, sendFrom);
+    const first = await (hasMoved ? fromOverflow() : fromPool());
     if (first.is === 'tried' || first.pauseMs === 0) return first;
     if (!hasMoved && !first.isOverBudget) return first;
-    const second = await this.#sendFromPool(job, request, hasMoved ? pool : overflow, sendFrom);
+    const second = await (hasMoved ? fromPool() : fromOverflow());
     return second.is === 'tried' || second.pauseMs === 0 ? second : earliestOf([first, second]);
   }
 
@@ -68,7 +70,8 @@ export class PoolSender {
     sendFrom: SendFrom<Tried>,
   ): Promise<Tried | Deferral> {
     const { members, scheduler } = this.#parts;
-    const { refusedFrom = [], envelope } = (leased.payload as MailPayload).facts;
+    const { refusedFrom = [], envelope, rewrittenFrom } = (leased.payload as MailPayload).facts;
+    const sender = rewrittenFrom ?? envelope.from;
     const usable = await this.#ofServersVersion(this.#parts.pools.get(pool) ?? [], request.to);
     const sources = await this.#sourcesOf(leased, usable, pool);
     const absentSources = usable.flatMap((one) => (sources.includes(one) ? [] : one.address));
@@ -76,16 +79,17 @@ export class PoolSender {
     let job = leased;
     let atLimit: Deferral | undefined;
     const hasQuickTurn = (): boolean => atLimit?.group.includes(PACED_MARK) === false;
+    const pathFrom = (source: PoolAddress): DeliveryRequest => ({
+      ...request,
+      to: sentFrom({ ...request.to, pool, absentSources }, source, sources),
+      job: request.job && job,
+    });
     for (const source of sources) {
       const { address } = source;
-      const path = {
-        ...request,
-        to: sentFrom({ ...request.to, pool, absentSources }, source, sources),
-        job: request.job && job,
-      };
+      const path = pathFrom(source);
       if (!members.isLocal(address)) {
         if (hasQuickTurn() || refusedFrom.includes(address) || isHandedOver(job, address)) continue;
-        const pause = await scheduler.pauseOf(path, envelope.from);
+        const pause = await scheduler.pauseOf(path, sender);
         if (pause === null) return { ...moveTo(job, address), avoidMs: HANDOVER_MS };
         pauses.push(pause);
         continue;
@@ -105,7 +109,14 @@ export class PoolSender {
     // Each address has left the message to the others, so the next one that gets it has to try.
     const next = sources.find(({ address }) => !refusedFrom.includes(address)) ?? sources[0];
     if (next !== undefined) return { ...moveTo(job, next.address), restMs: HANDOVER_MS };
-    return this.#waitForAddress(job, pool);
+    if (request.claim === undefined) return this.#waitForAddress(job, pool);
+    // Only the mail within the budget waits for an address.
+    for (const source of usable) {
+      const pause = await scheduler.pauseOf(pathFrom(source), sender);
+      if (!pause?.isOverBudget) return this.#waitForAddress(job, pool);
+      pauses.push(pause);
+    }
+    return pauses.length > 0 ? earliestOf(pauses) : this.#waitForAddress(job, pool);
   }
 
   /** The addresses that running nodes have, in the order to try them. */

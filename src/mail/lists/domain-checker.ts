@@ -1,6 +1,7 @@
 // Runs the DNS checks of a sending domain for all mail nodes, since any node may deliver its mail.
 
 import { findDomain } from '../address/domains.js';
+import { returnDomainOf } from '../address/return-path.js';
 import type { DnsCheck, LoginSummary, PublicDkimKey, SendingDomain } from '../list-types.js';
 import type { DnsResolver } from '../platform/dns.js';
 import { heloProblem, ptrVerdict, spfVerdict } from './address-checks.js';
@@ -97,7 +98,20 @@ export class DomainChecker {
       ...this.#checkAddresses(domain),
       ...returns,
       ...below.flatMap((name) => [...this.#checkReturns(name), ...this.#checkReturnSpf(name)]),
+      ...this.#returnPathsOf(domain)
+        .filter((name) => !below.includes(name))
+        .flatMap((name) => [...this.#checkReturns(name), ...this.#checkReturnSpf(name, domain)]),
     ]);
+  }
+
+  /** The domains of the return paths that the nodes give to this domain's mail. */
+  #returnPathsOf(domain: string): string[] {
+    const names = this.#nodes.flatMap(({ profile }) =>
+      profile?.returns?.setsPath
+        ? (returnDomainOf(profile.returns.domains, `@${domain}`) ?? [])
+        : [],
+    );
+    return [...new Set(names)];
   }
 
   /** Empty unless a node has this return domain. */
@@ -116,9 +130,10 @@ export class DomainChecker {
   }
 
   /** Receivers look up SPF for the envelope sender's own domain, not for its parent. */
-  #checkReturnSpf(domain: string): Promise<DnsCheck>[] {
-    const all = publicAddresses(this.#nodes, domain);
-    return all.map((address) =>
+  #checkReturnSpf(domain: string, senderDomain = domain): Promise<DnsCheck>[] {
+    const used = publicAddresses(this.#nodes, senderDomain);
+    const all = [...new Set([...publicAddresses(this.#nodes, domain), ...used])];
+    return used.map((address) =>
       dnsCheck(
         'SPF',
         `${domain} ${address}`,

@@ -10,6 +10,7 @@ import type { Clock } from '../../platform/time/clock.js';
 import { RelayPolicy, type RelaySettings } from '../access/relay-policy.js';
 import type { DnsCheck, ListFacts, SendingDomain } from '../list-types.js';
 import { type DkimKey, DkimKeys } from '../message/dkim.js';
+import type { AgentField } from '../message/header-editor.js';
 import { ReportTokens } from '../message/report-token.js';
 import type { DnsResolver } from '../platform/dns.js';
 import { externalAddresses, type MailPlatform } from '../platform/mail-platform.js';
@@ -198,6 +199,10 @@ export class SharedLists implements QueueOrders {
     // The operator may have enabled the login and released its mail since the last poll.
     await this.#cache?.refresh();
     return this.logins.holdsMailOf(user);
+  }
+
+  allowsAgents(user: string, fields: readonly AgentField[]): boolean {
+    return this.logins.refuseAgents(user, fields, this.dkim) === null;
   }
 
   async optOuts(facts: MessageFacts, recipients: readonly string[]): Promise<Map<string, string>> {

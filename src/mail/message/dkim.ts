@@ -11,6 +11,7 @@ import type { Hashing } from '../platform/hashing.js';
 import { SmtpReply } from '../smtp-reply.js';
 import { parseAuthors } from './authors.js';
 import { feedbackFields, type IdentifiedMessage, NO_FEEDBACK } from './feedback-fields.js';
+import { AGENT_FIELDS, type AgentField } from './header-editor.js';
 import { headerOf } from './message-head.js';
 import type { ReportTokens } from './report-token.js';
 
@@ -98,12 +99,8 @@ export class DkimKeys {
   begin(header: Buffer, message: () => IdentifiedMessage): Signature | null {
     if (this.#fileKeys.size === 0 && this.#stored === null && this.#tokens === null) return null;
     const lines = splitHeaderFields(header);
-    const field = (name: string): string | undefined => {
-      const line = lines.findLast(({ key }) => key === name)?.line;
-      return line && Buffer.from(line.slice(line.indexOf(':') + 1), 'latin1').toString();
-    };
-    const [author] = parseAuthors(field('from') ?? '');
-    const authorDomain = domainOf(author?.address ?? '');
+    const field = (name: string): string | undefined => valuesOf(lines, name).at(-1);
+    const authorDomain = authorDomainOf(lines);
     const keys = this.#find(authorDomain) ?? [];
     if (keys === 'unavailable')
       throw new SmtpReply(451, '4.3.5 The DKIM key is not available now, please try again later');
@@ -116,6 +113,15 @@ export class DkimKeys {
     // The key of a parent domain may sign for both.
     const all = others[0]?.domain === keys[0]?.domain ? keys : [...keys, ...others];
     return all.length === 0 && text === '' ? null : new Signature(lines, all, this.#signing, text);
+  }
+
+  /** True if the author has a readable key, and no signature in `signature` is the author's. */
+  hasNewKeyFor(header: Buffer, signature = ''): boolean {
+    if (this.#fileKeys.size === 0 && this.#stored === null) return false;
+    const domain = authorDomainOf(splitHeaderFields(header));
+    const signers = Array.from(signature.matchAll(/^ d=([^;]+);/gm), ([, signer]) => signer);
+    const isSigned = signers.some((signer) => `.${domain}`.endsWith(`.${signer}`));
+    return !isSigned && typeof this.#find(domain) === 'object';
   }
 
   /** Signs a complete message for the first of `domains` that has keys. Null if none has. */
@@ -135,6 +141,24 @@ function splitHeaderFields(header: Buffer): HeaderLine[] {
     .toString('latin1')
     .split(/\r?\n(?![ \t])/)
     .map((line) => ({ key: line.slice(0, line.indexOf(':')).trim().toLowerCase(), line }));
+}
+
+function valuesOf(lines: readonly HeaderLine[], name: string): string[] {
+  return lines
+    .filter(({ key }) => key === name)
+    .map(({ line }) => Buffer.from(line.slice(line.indexOf(':') + 1), 'latin1').toString());
+}
+
+function authorDomainOf(lines: readonly HeaderLine[]): string {
+  const [author] = parseAuthors(valuesOf(lines, 'from').at(-1) ?? '');
+  return domainOf(author?.address ?? '');
+}
+
+export function agentFieldsOf(header: Buffer): AgentField[] {
+  const lines = splitHeaderFields(header);
+  return AGENT_FIELDS.flatMap((name) =>
+    valuesOf(lines, name).map((value) => ({ name, value: value.replace(/\r?\n/g, '') })),
+  );
 }
 
 export class Signature {

@@ -16,7 +16,7 @@ const HEADER_TOO_LARGE = new SmtpReply(
 /** A longer field with addresses is passed on unchanged. */
 const AUTHOR_BYTES_MAX = 1_000;
 const AUTHOR_FIELDS = ['from', 'sender', 'reply-to'];
-const AGENT_FIELDS = ['sender', 'resent-from', 'resent-sender'];
+export const AGENT_FIELDS = ['sender', 'resent-from', 'resent-sender'];
 const RECIPIENT_FIELDS = ['to', 'cc'];
 /** A line without a colon in this many bytes is not a header field. */
 const NAME_BYTES_MAX = 1_000;

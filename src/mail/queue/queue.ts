@@ -65,8 +65,10 @@ export interface MessageFacts extends ReceivedMessage {
   readonly isDelayTold?: boolean;
   /** A deferred message's position in the retry schedule. */
   readonly progress?: RetryProgress;
+  /** The recipients whose mailbox was full when they were last offered. */
+  readonly fullMailboxes?: readonly string[] | undefined;
   /** The DKIM signatures and the feedback fields, which are not in the stored body. */
-  readonly signature?: string;
+  readonly signature?: string | undefined;
   /** Resent by an operator, so the node that delivers it signs it again. */
   readonly isResent?: boolean;
   /** The history has events of this message, so an operator's changes are recorded too. */

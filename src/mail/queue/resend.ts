@@ -160,6 +160,7 @@ export function freshFacts(
     progress,
     isDelayTold,
     lastDeferral,
+    fullMailboxes,
     refusedFrom,
     sickSources,
     refusals,

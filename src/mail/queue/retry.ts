@@ -55,17 +55,3 @@ export function retryDelayMs(
   if (base === undefined) return null;
   return Math.max(1, Math.round(base * (0.9 + 0.2 * random())));
 }
-
-/**
- * Returns the retry delay after a temporary failure, or the reason for giving up. The delay is
- * capped, so that the last attempt happens at the maximum age.
- */
-export function planRetry(
-  { retryScheduleMs, maxAgeMs }: Omit<RetrySettings, 'delayWarningMs'>,
-  { attempt, ageMs }: { readonly attempt: number; readonly ageMs: number },
-  random: () => number,
-): number | string {
-  if (ageMs >= maxAgeMs) return 'too old for another attempt';
-  const delayMs = retryDelayMs(retryScheduleMs, attempt, random);
-  return delayMs === null ? 'no attempts left' : Math.min(delayMs, Math.ceil(maxAgeMs - ageMs));
-}

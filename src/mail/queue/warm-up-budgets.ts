@@ -49,6 +49,12 @@ export interface SourcePath {
   /** The built-in provider or the configured host, whatever rule names the destination. */
   readonly provider: string | undefined;
   readonly recipients: number;
+  /** The message's ID, if its pool has an overflow. */
+  readonly claim?: string | undefined;
+  /** No running node has the address. */
+  readonly isAbsent?: boolean | undefined;
+  /** Other mail gets the budget first. */
+  readonly yields?: boolean | undefined;
 }
 
 /**

@@ -80,6 +80,11 @@ export type RefusalCause =
   | 'unknown domain'
   | 'relay denied'
   | 'throttled'
+  /** The reply names the domain of the author, or of the return path. */
+  | 'throttled author'
+  | 'throttled return path'
+  /** A mailbox is full, and may be emptied. */
+  | 'over quota'
   | 'quota'
   | 'connections'
   | 'listed'
@@ -91,6 +96,8 @@ export interface Refusal {
   /** Empty before RCPT. */
   readonly to: string;
   readonly process: string;
+  /** The source address. */
+  readonly address: string;
   readonly at: number;
   readonly provider: string;
   readonly isFromBackup: boolean;

@@ -655,8 +655,8 @@ const REPORT_FAULTS: readonly MailMutant[] = [
   },
   {
     name: 'delay-warning-at-every-retry',
-    file: 'mail/deliver/outcome.ts',
-    from: ' && facts.isDelayTold !== true',
+    file: 'mail/deliver/decision.ts',
+    from: ' && !facts.isDelayTold',
     to: '',
     scenario: 'one delay warning',
   },
@@ -928,8 +928,8 @@ const PACE_FAULTS: readonly MailMutant[] = [
   {
     name: 'waiting-mail-never-expires',
     file: 'mail/deliver/decision.ts',
-    from: "if (ageMs >= maxAgeMs) return { is: 'expire' };",
-    to: "if (ageMs >= maxAgeMs) return { is: 'wait', ms: 5_000 };",
+    from: "if (ending !== null) return { is: 'expire' };",
+    to: "if (ending !== null) return { is: 'wait', ms: 5_000 };",
     scenario: 'behind a budget expires',
   },
   {
@@ -976,6 +976,72 @@ const PACE_FAULTS: readonly MailMutant[] = [
   },
 ];
 
+const WAYS_OUT: readonly MailMutant[] = [
+  {
+    name: 'pause-stops-the-overflow',
+    file: SCHEDULER_LUA,
+    from: ' or isAddressPaused())',
+    to: ')',
+    scenario: 'a blocked pool overflows',
+  },
+  {
+    name: 'missing-address-stops-the-overflow',
+    file: 'mail/deliver/pool-sender.ts',
+    from: 'request.claim === undefined',
+    to: 'true',
+    scenario: 'a pool without an address overflows',
+  },
+  {
+    name: 'mail-within-the-budget-overflows',
+    file: SCHEDULER_LUA,
+    from: 'if room < wanted then',
+    to: 'if true then',
+    scenario: 'a pool without an address overflows',
+  },
+  {
+    name: 'message-is-counted-at-each-release',
+    file: SCHEDULER_LUA,
+    from: " or call('EXISTS', key) == 1 then return 0",
+    to: ' then return 0',
+    scenario: 'a pool without an address overflows',
+  },
+  {
+    name: 'full-mailboxes-spend-the-budget',
+    file: 'mail/deliver/scheduling/scheduler.ts',
+    from: 'request.wereFull && ',
+    to: 'false && ',
+    scenario: 'full mailboxes leave the budget',
+  },
+  {
+    name: 'queued-mail-stays-unsigned',
+    file: 'mail/deliver/resigning.ts',
+    from: 'dkim.hasNewKeyFor(header, kept)',
+    to: 'false',
+    scenario: 'signed with a new key',
+  },
+  {
+    name: 'other-mail-is-signed',
+    file: 'mail/deliver/attempt.ts',
+    from: 'return this.message.facts.isOwn',
+    to: 'return true',
+    scenario: 'mail from outside stays unsigned',
+  },
+  {
+    name: 'return-path-joins-the-domains-of-a-login',
+    file: 'mail/deliver/scheduling/scopes.ts',
+    from: 'clientSender ?? mailFrom',
+    to: 'mailFrom',
+    scenario: 'a throttled domain holds no other',
+  },
+  {
+    name: 'return-domain-is-not-paused',
+    file: 'mail/deliver/scheduling/scopes.ts',
+    from: 'domains.includes(returnDomain)',
+    to: 'false',
+    scenario: 'a throttled return domain',
+  },
+];
+
 export const MUTANTS: readonly MailMutant[] = [
   ...REVERTED_FIXES,
   ...OUTCOME_RULES,
@@ -987,4 +1053,5 @@ export const MUTANTS: readonly MailMutant[] = [
   ...SETTING_FAULTS,
   ...SHARED_FATES,
   ...PACE_FAULTS,
+  ...WAYS_OUT,
 ];

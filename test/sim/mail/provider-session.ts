@@ -1,6 +1,6 @@
 // A receiver's side of one SMTP connection. It shares no code with the mail programs.
 
-import type { Copy } from './ledger.js';
+import type { Copy, RefusalCause } from './ledger.js';
 import type { Caller, MailHost, Provider, SessionStep } from './provider.js';
 import type { SimSocket, SocketPeer } from './socket.js';
 
@@ -32,7 +32,7 @@ export class ProviderSession implements SocketPeer {
     provider.onConnection();
     socket.accept(this);
     this.#step('greeting', () => {
-      const cause = provider.judgeConnection(caller);
+      const cause = provider.refusalAt('greeting', caller, '') ?? provider.judgeConnection(caller);
       this.#reply(cause === null ? `220 ${host.name} ESMTP` : provider.refuse(cause, caller, host));
       if (cause !== null) this.onClose();
     });
@@ -110,9 +110,7 @@ export class ProviderSession implements SocketPeer {
       case 'RCPT':
         return this.#rcpt(address);
       case 'DATA':
-        if (this.#to.length === 0) return '554 5.5.1 No valid recipients';
-        this.#state = 'data';
-        return '354 End data with <CR><LF>.<CR><LF>';
+        return this.#data();
       case 'RSET':
         this.#reset();
         return '250 2.0.0 Ok';
@@ -130,7 +128,8 @@ export class ProviderSession implements SocketPeer {
       provider.ledger.count('session limit');
       return '550 5.7.0 Too many messages in this session';
     }
-    const cause = provider.judgeSender(this.#caller);
+    const cause =
+      provider.refusalAt('MAIL', this.#caller, '') ?? provider.judgeSender(this.#caller);
     if (cause !== null) return provider.refuse(cause, this.#caller, this.#host);
     this.#from = from;
     return '250 2.1.0 Ok';
@@ -138,10 +137,24 @@ export class ProviderSession implements SocketPeer {
 
   #rcpt(to: string): string {
     if (this.#from === null) return '503 5.5.1 Need MAIL command';
-    const cause = this.#provider.judgeRecipient(this.#caller, this.#host, this.#from, to);
+    const cause =
+      this.#provider.refusalAt('RCPT', this.#caller, '') ??
+      this.#provider.judgeRecipient(this.#caller, this.#host, this.#from, to);
     if (cause !== null) return this.#provider.refuse(cause, this.#caller, this.#host, to);
     this.#to.push(to);
     return '250 2.1.5 Ok';
+  }
+
+  #data(): string {
+    if (this.#to.length === 0) return '554 5.5.1 No valid recipients';
+    const cause = this.#provider.refusalAt('DATA', this.#caller, '');
+    if (cause !== null) return this.#refuseEach(cause, this.#to);
+    this.#state = 'data';
+    return '354 End data with <CR><LF>.<CR><LF>';
+  }
+
+  #refuseEach(cause: RefusalCause, recipients: readonly string[]): string {
+    return recipients.map((to) => this.#provider.refuse(cause, this.#caller, this.#host, to))[0]!;
   }
 
   #endOfData(data: string): void {
@@ -152,9 +165,9 @@ export class ProviderSession implements SocketPeer {
     this.#state = 'commands';
     this.#messageCount += 1;
     this.#reset();
-    const cause = provider.judgeContent(text);
+    const cause = provider.refusalAt('dot', this.#caller, text) ?? provider.judgeContent(text);
     if (cause !== null) {
-      this.#reply(recipients.map((to) => provider.refuse(cause, this.#caller, this.#host, to))[0]!);
+      this.#reply(this.#refuseEach(cause, recipients));
       return;
     }
     const tag = /^Message-ID: <([^@>]+)/im.exec(text)?.[1] ?? '';

@@ -52,6 +52,8 @@ export class Behaviour {
   refusesAll: RefusalCause | null = null;
   /** Takes precedence over the state of the mailbox. */
   scriptedRefusal: (to: string, caller: Caller) => RefusalCause | null = () => null;
+  /** Takes precedence over all other behaviours. `text` is the message, and empty before the dot. */
+  refusalAt: (step: SessionStep, caller: Caller, text: string) => RefusalCause | null = () => null;
   /** The probability of a hang-up at each step. */
   hangUpRate = 0;
   /** How long the reply to a step takes. With Infinity it never comes. */
@@ -142,6 +144,7 @@ export class Provider extends Behaviour {
       cause,
       to,
       process: caller.process,
+      address: caller.address,
       at: this.loop.now,
       provider: this.name,
       isFromBackup: this.isBackup(host),

@@ -13,6 +13,7 @@ import { buildSite, DOMAINS, randomSite, type Site, TEAM_ALIAS } from './random-
 import type { Letter } from './sender.js';
 import { USERS } from './settings.js';
 import { randomWaitingPlan, WaitingStory, waitingSite } from './waiting-run.js';
+import { randomWayOutPlan, WayOutStory, wayOutSite } from './way-out-run.js';
 import { WORDINGS } from './wording.js';
 import { failureOf, MailWorld, ViolationError } from './world.js';
 
@@ -27,12 +28,15 @@ const FAULTS_MS = 20_000;
 const NEIGHBOURS_EVERY = 8;
 /** One seed in so many has a mailing that waits. */
 const WAITING_EVERY = 4;
+/** One seed in so many has a mailing that takes hours. */
+const WAY_OUT_EVERY = 8;
 const OPTED_OUT = 'user1@p1.test';
 
 export async function runSeed(seed: number): Promise<RunResult> {
   const chance = new Chance(new Rng(seed));
   if (seed % NEIGHBOURS_EVERY === 0) return runNeighbours(seed, chance);
   if (seed % WAITING_EVERY === WAITING_EVERY - 1) return runWaiting(seed, chance);
+  if (seed % WAY_OUT_EVERY === 6) return runWayOut(seed, chance);
   if (chance.of(0.15)) return runLongOutage(seed, chance);
   const sickness = chance.of(0.3) ? chance.pick(SICKNESSES) : null;
   const hasBusyMailbox = chance.of(0.08);
@@ -73,6 +77,17 @@ async function runWaiting(seed: number, chance: Chance): Promise<RunResult> {
   const world = new MailWorld(seed, waitingSite(plan));
   const run = world.run(async () => {
     await new WaitingStory(world, plan).tell();
+    await world.check();
+    await world.checkCleanUp();
+  });
+  return { world, failure: await failureOf(run) };
+}
+
+async function runWayOut(seed: number, chance: Chance): Promise<RunResult> {
+  const plan = randomWayOutPlan(chance);
+  const world = new MailWorld(seed, wayOutSite(plan));
+  const run = world.run(async () => {
+    await new WayOutStory(world, plan).tell();
     await world.check();
     await world.checkCleanUp();
   });

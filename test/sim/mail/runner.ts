@@ -28,6 +28,7 @@ import { SUPPRESSION_SCENARIOS } from './scenarios/suppression.js';
 import { VARIANTS } from './scenarios/variants.js';
 import { WAITING_SCENARIOS } from './scenarios/waiting.js';
 import { WARM_UP_SCENARIOS } from './scenarios/warm-up.js';
+import { WAY_OUT_SCENARIOS } from './scenarios/way-out.js';
 import { failureOf, MailWorld } from './world.js';
 
 export interface SeedsJob {
@@ -47,6 +48,7 @@ const SCENARIOS = [
   ...POOL_SCENARIOS,
   ...WARM_UP_SCENARIOS,
   ...WAITING_SCENARIOS,
+  ...WAY_OUT_SCENARIOS,
   ...REFUSAL_SCENARIOS,
   ...PACE_SCENARIOS,
   ...RESOLVER_SCENARIOS,

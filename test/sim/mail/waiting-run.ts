@@ -4,6 +4,7 @@
 import type { Chance } from './chance.js';
 import { LISTS, type SettingSections, USERS } from './settings.js';
 import { checkDeadlines, ORDER_MS, OVERDUE_MS } from './waiting-checks.js';
+import { checkWayOut, type Routes } from './way-out-checks.js';
 import type { MailWorld, WorldOptions } from './world.js';
 
 export const OBSTACLES = ['budget', 'rate', 'block', 'missing address'] as const;
@@ -127,6 +128,7 @@ export class WaitingStory {
       await this.#checkQuiet();
     }
     this.#checkNotices();
+    world.ledger.violations.push(...checkWayOut(world, this.#routes(), PROVIDER));
     await this.#end();
   }
 
@@ -276,6 +278,20 @@ export class WaitingStory {
     );
     if (stray !== undefined && remedy !== 'removal')
       this.#fail(`order: ${stray.tag} has left from ${stray.address} after the ${remedy}`);
+  }
+
+  /** What the settings and the provider allow once the operator has acted. */
+  #routes(): Routes {
+    const { obstacle, remedy, orders } = this.#plan;
+    const spare = { address: SPARE, warmsUp: false, isUsable: true };
+    if (remedy === 'other pool') return { own: [spare] };
+    const isRemoved = remedy === 'removal';
+    const own = this.#addresses.map((address, at) => ({
+      address,
+      warmsUp: obstacle === 'budget' && !isRemoved,
+      isUsable: isRemoved || (obstacle === 'budget' && !(at === 0 && orders.includes('stop'))),
+    }));
+    return { own, overflow: remedy === 'overflow' ? spare : undefined };
   }
 
   /** The recipients that have no outcome and are not to be held. */

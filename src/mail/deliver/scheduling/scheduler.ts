@@ -90,6 +90,12 @@ export interface DeliveryRequest {
   readonly recipients: readonly string[];
   /** The login that submitted the message; empty if there is none. */
   readonly user: string;
+  /** The client's own envelope sender, if the node has replaced it by a return path. */
+  readonly clientSender?: string | undefined;
+  /** All these mailboxes were full at their last attempt. */
+  readonly wereFull?: boolean;
+  /** The message's ID, if mail beyond the budget can take an overflow pool. */
+  readonly claim?: string;
   /** Null once the attempt has begun, because the job can then no longer wait in the queue. */
   readonly job: Job | null;
   readonly isLastAttempt: boolean;
@@ -278,7 +284,7 @@ export class Scheduler {
     return { is: 'wait', group: job.group, pauseMs: 0, reason, handover };
   }
 
-  /** The pause of an address that another node has; null if it has none. Takes no slot. */
+  /** The pause of an address that this node lacks; null if it has none. Takes no slot. */
   async pauseOf(request: DeliveryRequest, sender: string): Promise<Deferral | null> {
     // The node that has the address repeats a failed lookup, and reports its error.
     const plan = await this.#planOf(request, sender).catch(() => null);
@@ -351,7 +357,7 @@ export class Scheduler {
   }
 
   async #planOf(request: DeliveryRequest, sender: string): Promise<DeliveryPlan> {
-    const { to, recipients, user, job, isLastAttempt } = request;
+    const { to, recipients, user, job, isLastAttempt, claim, clientSender } = request;
     const names = await this.#options.servers.namesOf(to);
     const { table, groupHints } = this.#options;
     const ofDestination = table.limitsOf(to, names[0] ?? '');
@@ -363,10 +369,14 @@ export class Scheduler {
       destination: name,
       provider: providerOf(to, names[0] ?? ''),
       recipients: recipients.length,
+      claim,
+      isAbsent: to.absentSources?.includes(to.source.address),
+      // With an overflow pool, no first attempt waits for the budget.
+      yields: request.wereFull && !isLastAttempt && claim === undefined,
     };
     // Each address of a pool has its own slots, window and job group at a destination.
     const limits = { ...ofDestination, name: source ? withAddress(name, source.address) : name };
-    const route = await this.#scopes.routeOf(to, names, sender, recipients, user);
+    const route = await this.#scopes.routeOf(to, names, sender, recipients, user, clientSender);
     // A message must expire even if no other node ever takes it.
     const mayHandOver = job !== null && !(isLastAttempt && isHandedOver(job));
     return { to, job, limits, route, source, mayHandOver };

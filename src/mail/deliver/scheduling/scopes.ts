@@ -39,9 +39,11 @@ export interface ScopedRoute {
   readonly user: LoginScope | undefined;
   /** That login, or else the envelope sender's domain. */
   readonly origin: string;
-  /** The envelope sender's domain, and its address without tags. */
+  /** The envelope sender's domain, and its address without tags. A return path replaces neither. */
   readonly sender: string;
   readonly address: string;
+  /** The domain of the return path, if the node has set one. */
+  readonly returnDomain?: string | undefined;
   /** Undefined if the recipients have several domains. */
   readonly domain: string | undefined;
   /** The recipient. The recipients of one transaction count as one mailbox. */
@@ -55,6 +57,8 @@ type ScopeKind =
   | 'namedSender'
   | 'sharedAddress'
   | 'sharedSender'
+  | 'namedReturn'
+  | 'sharedReturn'
   | 'sender'
   | 'userToDomain'
   | 'user'
@@ -108,10 +112,12 @@ export class PauseScopes {
   async routeOf(
     to: Destination,
     hosts: readonly string[],
-    from: string,
+    mailFrom: string,
     recipients: readonly string[],
     user: string,
+    clientSender?: string,
   ): Promise<ScopedRoute> {
+    const from = clientSender ?? mailFrom;
     const sender = sanitizeName(domainOf(from) || '<>');
     const scope = user ? loginScopeOf(user) : undefined;
     return {
@@ -125,6 +131,7 @@ export class PauseScopes {
       origin: scope ? `login ${scope}` : sender,
       sender,
       address: sanitizeName(stableSender(from.toLowerCase()) || '<>'),
+      returnDomain: clientSender && sanitizeName(domainOf(mailFrom)),
       domain: recipients.every((each) => domainOf(each) === to.domain) ? to.domain : undefined,
       mailbox: sanitizeName([...new Set(recipients.map(mailboxOf))].sort().join()),
     };
@@ -229,15 +236,18 @@ function namesMailbox({ mailbox }: ScopedRoute, reply: string): boolean {
  * out the envelope sender may concern every login that uses it.
  */
 function sendersNamedIn(route: ScopedRoute, reply: string): SuspectScope[] {
-  const { address, sender, domain } = route;
+  const { address, sender, domain, returnDomain } = route;
   const words = wordsOf(reply);
+  const domains = words.map((word) => word.slice(word.lastIndexOf('@') + 1));
   const ownDomain = suspect('namedSender');
   const sharedDomain = [ownDomain, suspect('sharedSender', 'origin')];
-  if (concerns('sender domain', reply)) return words.includes(sender) ? sharedDomain : [ownDomain];
+  const blamesDomain = concerns('sender domain', reply);
   // A limit for one pair of sender and recipient names both.
-  if (namesMailbox(route, reply)) return [];
+  if (!blamesDomain && namesMailbox(route, reply)) return [];
+  if (returnDomain && returnDomain !== domain && domains.includes(returnDomain))
+    return [suspect('namedReturn'), suspect('sharedReturn', 'origin')];
+  if (blamesDomain) return words.includes(sender) ? sharedDomain : [ownDomain];
   if (words.some((word) => stableSender(word) === address))
     return [suspect('namedAddress'), suspect('sharedAddress', 'origin')];
-  const domains = words.map((word) => word.slice(word.lastIndexOf('@') + 1));
   return sender !== domain && domains.includes(sender) ? sharedDomain : [];
 }

@@ -5,6 +5,7 @@
 //                          <name>/paced -> JSON: the learned pace (lua/pace.lua)
 //   <q>slots:<name>        zset, slot -> end of its lease; one slot per open connection
 //   <q>budgets             hash, `<address> <provider>` -> JSON: warm-up (lua/warm-up.lua)
+//   <q>claim:<hash>        a message is within the budget of a pool that cannot send; expires
 //   <q>wanted              set of destinations for which a node is waiting for a slot
 //   <q>pauses              hash, scope -> JSON: the pause of each failing path (lua/pauses.lua)
 //   <q>parked              zset, all scores 0: `<pause> <position> <id>` of each parked message

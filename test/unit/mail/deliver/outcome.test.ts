@@ -93,6 +93,16 @@ it('spares the recipients that were not offered when the retry schedule ends', (
   expect(failedAt(60 * MINUTE)).toHaveLength(2);
 });
 
+it('holds the mail of a login that is disabled during its last attempt', () => {
+  const facts = { envelope: { to: ['a@x.test'] }, receivedAt: 0 };
+  const message = { id: 'm', facts: facts as unknown as MessageFacts, attempt: 2, failures: [] };
+  const result = allRefused(['a@x.test'], kindOfReply(450), 'later');
+  const times = { number: 2, startedAt: MINUTE, now: MINUTE, isLoginHeld: true };
+  const settings = mailConfigOf('queue: { max_age: 1m }');
+  const outcome = outcomeOf(settings, message, times, result, () => 0.5);
+  expect(outcome).toMatchObject({ isHeld: true, deferred: [{ to: 'a@x.test' }], failed: [] });
+});
+
 it('does not count attempts by 0.2.0 nodes as worker crashes', () => {
   expect(crashesBefore(12, { dueAt: 0, early: 0 })).toBe(0);
   expect(crashesBefore(12, { dueAt: 0, early: 0, attempt: 9 })).toBe(2);

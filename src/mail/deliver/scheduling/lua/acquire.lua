@@ -43,7 +43,26 @@ local function parkingNames(scope, probed)
   return names
 end
 
+local function replyOverBudget(ms)
+  return replyPaused({ is = 'paused', ms = ms, parking = { budgetParking() },
+    reason = '4.4.5 ' .. request.source.address .. ' BUDGET_REASON', isOverBudget = true })
+end
+
+local function isAddressPaused()
+  for _, scope in ipairs(scopes) do
+    local pause = scope.path == route.path and pauseOf(scope)
+    if pause and pause.round > 0 then return true end
+  end
+end
+
 if call('EXISTS', PAUSES) == 1 then loadPauses() end
+local budget = loadBudget()
+-- The budget divides the mail between a pool and its overflow, whether or not the pool can send.
+if budget and request.source.claim and (request.source.isAbsent or isAddressPaused()) then
+  local ms = claimBudget(budget)
+  if ms > 0 then return replyOverBudget(ms) end
+end
+
 local probed, hasFailures = {}, false
 for _, scope in ipairs(scopes) do
   local pause = pauseOf(scope)
@@ -63,16 +82,14 @@ for _, scope in ipairs(scopes) do
   end
 end
 
-local budget, recipients, budgetMs = loadBudget()
+local recipients, budgetMs
 if budget then
   recipients, budgetMs = budgetRoom(budget, request.source.recipients)
-  budget.wasLimiting = budget.wasLimiting or recipients < request.source.recipients
+  local isLimiting = recipients < request.source.recipients and not request.source.yields
+  budget.wasLimiting = budget.wasLimiting or isLimiting
   if recipients == 0 or request.unspent then saveBudget(budget) end
 end
-if recipients == 0 then
-  return replyPaused({ is = 'paused', ms = budgetMs, parking = { budgetParking() },
-    reason = '4.4.5 ' .. request.source.address .. ' BUDGET_REASON', isOverBudget = true })
-end
+if recipients == 0 then return replyOverBudget(budgetMs) end
 
 -- Mail that has passed its maximum age in a backlog gets no turn, or it would delay younger mail
 -- beyond that age too. Mail that was on hold, or that no node has served, still gets its turn.

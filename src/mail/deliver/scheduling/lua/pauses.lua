@@ -22,6 +22,10 @@ local function loadPauses()
   add('namedSender', 'mail' .. forSender .. sender, '*')
   add('sharedAddress', 'mail' .. forSender .. route.address .. ' (all logins)', '*')
   add('sharedSender', 'mail' .. forSender .. route.sender .. ' (all logins)', '*')
+  if route.returnDomain then
+    add('namedReturn', 'mail' .. forSender .. route.returnDomain .. ofUser, '*')
+    add('sharedReturn', 'mail' .. forSender .. route.returnDomain .. ' (all logins)', '*')
+  end
   add('sender', 'mail' .. forSender .. sender)
   if route.user then
     if route.domain then add('userToDomain', route.domain .. forSender .. '*' .. ofUser) end

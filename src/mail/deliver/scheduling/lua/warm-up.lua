@@ -62,8 +62,12 @@ local function saveBudget(budget)
   call('ZADD', DESTINATION_EXPIRY, now + BUDGET_TTL_MS, request.budget)
 end
 
--- Each sender has its own list, so that its mail is released at its own time.
+-- Each sender has its own list, so that its mail is released at its own time. Mail that yields
+-- delays no other mail, so its lists lack the prefix by which the forecast finds a budget's mail.
 local function budgetParking()
+  if request.source.yields then
+    return sub(redis.sha1hex(request.route.origin .. request.budget), 1, 20)
+  end
   return sub(redis.sha1hex(request.budget), 1, 12) .. sub(redis.sha1hex(request.route.origin), 1, 8)
 end
 
@@ -78,9 +82,31 @@ local function budgetRoom(budget, recipients)
   local aheadMs, allAheadMs = (budget.shares[key] or now) - now, math.max(0, budget.nextAt - now)
   local slackMs = math.min(HOUR_MS - aheadMs, (aheadMs > 0 and 2 or 3) * HOUR_MS - allAheadMs,
     math.max(left * gapMs - HOUR_MS, -aheadMs))
+  -- Mail that yields cannot run ahead, so it gets only what other mail has left unused.
+  if request.source.yields then slackMs = math.min(slackMs, -aheadMs, -allAheadMs) end
   if slackMs < 0 then return 0, math.ceil(-slackMs) end
   local room = math.floor((slackMs + OVERDRAFT_MS) / gapMs / senders)
   return math.min(recipients, left, math.max(1, room))
+end
+
+-- An address that cannot send spends nothing, so `claims` counts what it would have sent. A message
+-- is counted once in its pool. Returns 0 if it is within the budget, and otherwise the ms to wait.
+local function claimBudget(budget)
+  local key = keyOf('claim:' .. redis.sha1hex(request.source.claim .. request.route.mailbox))
+  if isWarm(budget) or call('EXISTS', key) == 1 then return 0 end
+  if not budget.claims or budget.claims.day ~= budget.day then
+    budget.claims = { day = budget.day, used = 0, nextAt = 0, shares = {} }
+  end
+  local claims, wanted = budget.claims, request.source.recipients
+  claims.limit, claims.isFixed = budget.limit, budget.isFixed
+  for _, each in ipairs({ budget, claims }) do
+    local room, ms = budgetRoom(each, wanted)
+    if room < wanted then return ms or PAUSE_MS_MAX end
+  end
+  spendBudget(claims, wanted)
+  saveBudget(budget)
+  call('SET', key, 1, 'PX', format('%.0f', math.max(0, -request.overdueMs) + HOUR_MS))
+  return 0
 end
 
 -- Counts a transaction. Refusals halve the budget at once, but only once a day.
