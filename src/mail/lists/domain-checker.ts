@@ -10,6 +10,7 @@ import { mxVerdict } from './return-check.js';
 import { envelopeAddresses, publicAddresses, type SendingNode } from './sending-nodes.js';
 import {
   addressesFor,
+  maySendFrom,
   type SendingAddress,
   type SendingProfile,
   senderDomains,
@@ -106,11 +107,10 @@ export class DomainChecker {
 
   /** The domains of the return paths that the nodes give to this domain's mail. */
   #returnPathsOf(domain: string): string[] {
-    const names = this.#nodes.flatMap(({ profile }) =>
-      profile?.returns?.setsPath
-        ? (returnDomainOf(profile.returns.domains, `@${domain}`) ?? [])
-        : [],
-    );
+    const names = this.#nodes
+      .flatMap(({ profile }) => (profile?.returns?.setsPath ? profile.returns : []))
+      .filter(({ logins }) => logins?.some((login) => maySendFrom(login, domain)) ?? true)
+      .flatMap(({ domains }) => returnDomainOf(domains, `@${domain}`) ?? []);
     return [...new Set(names)];
   }
 

@@ -3,6 +3,7 @@
 import { escapeControls } from '../../base/text/visible-text.js';
 import type { ClusterNode } from '../../client/coordination/view.js';
 import type { JobStore } from '../../client/jobs/store.js';
+import { foldCase } from '../access/auth.js';
 import { returnDomainOf } from '../address/return-path.js';
 import { listFactsOf } from './followers.js';
 import { isProven } from './profile-proof.js';
@@ -10,6 +11,7 @@ import type { SealedStore } from './sealed-store.js';
 import {
   addressesFor,
   addressesOfSenders,
+  type LoginSenders,
   readSendingProfile,
   type SendingAddress,
   type SendingProfile,
@@ -49,17 +51,23 @@ export function sendingNodes(
   );
 }
 
-/** A customer's own pool need not be in the SPF records of the other customers. */
+/** One customer's pool or return path does not concern the DNS records of the others. */
 async function withStoredSenders(
   profile: SendingProfile,
   summaries: ListSummaries,
 ): Promise<SendingProfile> {
-  if (profile.loginRoutes === undefined) return profile;
-  const stored = await summaries.loginsNamed(profile.loginRoutes.map(({ login }) => login));
-  const loginRoutes = profile.loginRoutes.map((route, at) =>
-    route.senders.length > 0 ? route : { ...route, senders: stored[at]?.senders ?? [] },
-  );
-  return { ...profile, loginRoutes };
+  async function completed<T extends LoginSenders>(logins: readonly T[]): Promise<T[]> {
+    const stored = await summaries.loginsNamed(logins.map(({ login }) => foldCase(login)));
+    return logins.map((one, at) =>
+      one.senders.length > 0 ? one : { ...one, senders: stored[at]?.senders ?? [] },
+    );
+  }
+  const { loginRoutes, returns } = profile;
+  return {
+    ...profile,
+    ...(loginRoutes && { loginRoutes: await completed(loginRoutes) }),
+    ...(returns?.logins && { returns: { ...returns, logins: await completed(returns.logins) } }),
+  };
 }
 
 /**

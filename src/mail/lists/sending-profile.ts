@@ -27,11 +27,14 @@ export interface SendingAddress {
   readonly routeSource?: string;
 }
 
-/** A login that has a pool. */
-export interface LoginRoute {
+export interface LoginSenders {
   readonly login: string;
   /** The senders that it may use; empty for any. */
   readonly senders: readonly string[];
+}
+
+/** A login that has a pool. */
+export interface LoginRoute extends LoginSenders {
   readonly from: readonly SendingAddress[];
 }
 
@@ -42,6 +45,8 @@ export interface ReturnProfile {
   readonly addresses: readonly string[];
   /** Set if the node replaces envelope senders by return addresses. */
   readonly setsPath?: true;
+  /** Set if it does so only for these logins. */
+  readonly logins?: readonly LoginSenders[] | undefined;
 }
 
 interface ProfileRoutes {
@@ -121,12 +126,31 @@ export function sendingProfile(
   const addresses = [...settings.publicAddresses, ...interfaces].map(canonicalIp);
   const setsPath = settings.apiPort !== null || settings.returnPathLogins.length > 0;
   const returns = domains.length > 0 && {
-    returns: { domains, hostname, addresses, ...(setsPath && { setsPath }) },
+    returns: { domains, hostname, addresses, ...(setsPath && returnPathsOf(settings)) },
   };
   if (settings.concurrency === 0) return { ...EMPTY_PROFILE, keys, ...returns };
   const domainsOfLogins = senderDomains(settings.authSenders.map(({ sender }) => sender));
   const logins = domainsOfLogins.length > 0 && { loginDomains: domainsOfLogins };
   return { keys, ...returns, ...logins, ...routesOf(settings, interfaces) };
+}
+
+/** Any login may send over HTTP. */
+function returnPathsOf(settings: ProfileSettings): Pick<ReturnProfile, 'setsPath' | 'logins'> {
+  const { apiPort, returnPathLogins: names } = settings;
+  if (apiPort !== null || names.includes('*')) return { setsPath: true };
+  return { setsPath: true, logins: names.map(sendersOfLogins(settings)) };
+}
+
+function sendersOfLogins({ authSenders }: ProfileSettings): (login: string) => LoginSenders {
+  const rules = Map.groupBy(authSenders, ({ user }) => foldCase(user));
+  return (login) => ({
+    login,
+    senders: rules.get(foldCase(login))?.map(({ sender }) => sender) ?? [],
+  });
+}
+
+export function maySendFrom({ senders }: LoginSenders, domain: string): boolean {
+  return senders.length === 0 || senders.some((one) => one === '*' || one.endsWith(`@${domain}`));
 }
 
 /** The domains that sender rules name. A rule for any sender names none. */
@@ -163,10 +187,9 @@ function routesOf(settings: ProfileSettings, interfaces: readonly string[]): Pro
   };
   // A pool sends directly if any route of its mail leads to MX hosts.
   const hasDirectRecipients = ofRecipients.some(isDirect);
-  const rules = Map.groupBy(settings.authSenders, ({ user }) => foldCase(user));
+  const sendersOf = sendersOfLogins(settings);
   const loginRoutes = settings.nextHopLoginPools.map(([login, pool]) => ({
-    login,
-    senders: rules.get(login)?.map(({ sender }) => sender) ?? [],
+    ...sendersOf(login),
     from: direct.length > 0 ? addressesOfPool(pool) : [],
   }));
   return {
@@ -234,11 +257,10 @@ export function addressesFor(profile: SendingProfile, domain: string): SendingAd
   const ofDomain = routes.find(([sender]) => sender === `@${domain}`);
   // A recipient's route chooses only the host for the mail of a pool.
   const isPooled = ofDomain !== undefined && routes.every(([, from]) => from[0]?.pool);
-  const mayUse = ({ senders }: LoginRoute): boolean =>
-    senders.length === 0 || senders.some((one) => one === '*' || one.endsWith(`@${domain}`));
+  const logins = profile.loginRoutes?.filter((login) => maySendFrom(login, domain)) ?? [];
   const all = [
     ...(isPooled ? [] : profile.recipientRoutes),
-    ...(profile.loginRoutes ?? []).filter(mayUse).flatMap(({ from }) => from),
+    ...logins.flatMap(({ from }) => from),
     ...routes.flatMap(([, from]) => from),
     ...(ofDomain ? [] : profile.defaultRoute),
   ];

@@ -72,7 +72,7 @@ export class ExpiryForecaster {
         budgets.map((one) => this.#sample('recipients', budgetParking(one), now)),
       );
       const capacity = (ms: number): number =>
-        budgets.reduce((sum, one) => sum + budgetWithin(one, ms), 0);
+        budgets.reduce((sum, one) => sum + budgetWithin(one, now, ms), 0);
       return { budgets, ...forecast(samples.flat(), capacity) };
     });
     return (await Promise.all(forecasts)).filter(({ expiring }) => expiring > 0);

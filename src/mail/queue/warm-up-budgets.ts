@@ -77,12 +77,21 @@ export function budgetParking({ address, provider }: WarmUpBudget): string {
   return hash('sha1', budgetField(address, provider), 'hex').slice(0, 12);
 }
 
-/** The recipients that a budget allows within `ms`, if every day is a good one. */
-export function budgetWithin({ limit, state }: WarmUpBudget, ms: number): number {
+/**
+ * The recipients that a budget allows within `ms`, if every day is a good one. `doctor` also runs as
+ * a reader, who may run no script, so a test keeps this sum equal to what lua/warm-up.lua spends.
+ */
+export function budgetWithin(
+  { limit, state, used }: WarmUpBudget,
+  now: number,
+  ms: number,
+): number {
   const growth = state === 'fixed' ? 1 : WARM_UP.BUDGET_GROWTH;
-  let total = 0;
-  for (let day = 0; day * DAY_MS < ms; day += 1)
-    total += limit * growth ** day * Math.min(1, ms / DAY_MS - day);
+  const todayMs = DAY_MS - (now % DAY_MS);
+  let total = Math.min(Math.max(0, limit - used), (limit * Math.min(ms, todayMs)) / DAY_MS);
+  let daily = state === 'halved' ? limit : limit * growth;
+  for (let leftMs = ms - todayMs; leftMs > 0; leftMs -= DAY_MS, daily *= growth)
+    total += daily * Math.min(1, leftMs / DAY_MS);
   return total;
 }
 

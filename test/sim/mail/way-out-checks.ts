@@ -48,11 +48,12 @@ export function checkWayOut(
     (sum, { warmsUp }) => sum + (warmsUp ? Math.max(SHARE.least, hours * PER_HOUR) : Infinity),
     0,
   );
-  const reached = new Set(
-    offers
-      .filter((one) => usable.some(({ address }) => address === one.address))
-      .map(({ to }) => to),
-  ).size;
+  const tried = offers.filter((one) => usable.some(({ address }) => address === one.address));
+  // Throttled mail keeps its place, so each of its attempts takes room. Other retries take none.
+  const isThrottled = (one: object): boolean => 'cause' in one && one.cause === 'throttled author';
+  const reached =
+    tried.filter(isThrottled).length +
+    new Set(tried.filter((one) => !isThrottled(one)).map(({ to }) => to)).size;
   if (lost > 0 && reached < Math.floor(room))
     wayOut(`their pool had room for ${Math.floor(room)}, and tried ${reached}`);
 

@@ -138,12 +138,9 @@ export class WayOutStory {
       to.startsWith('crammed') ||
       trouble === 'throttled return path' ||
       (trouble === 'throttled author' && to.startsWith('reader'));
-    // The retries of a throttled sender may use the budget.
-    const isJudged =
-      trouble !== 'throttled author' || this.#plan.hasOverflow || !this.#plan.warmsUp;
     world.ledger.violations.push(
       ...checkDeadlines(world, () => false),
-      ...checkWayOut(world, this.#routes, PROVIDER, isJudged ? isRefused : () => true),
+      ...checkWayOut(world, this.#routes, PROVIDER, isRefused),
       ...this.#checkSignatures(),
     );
     await this.#end();

@@ -10,7 +10,7 @@ const RETURNS = 'bounces.own.test';
 const SETS_PATH = 'return_path_logins: ["*"]';
 
 /** The statuses of the checks of return domains. `spf`: the record of the first, which has an MX. */
-async function returnChecks(domain: string, bounces: string, spf: string | null) {
+async function returnChecks(domain: string, bounces: string, spf: string | null, senders = {}) {
   const config = mailConfigOf(`smtp: { hostname: mx.own.test }
 bounces: { return_domains: [${RETURNS}, bounces.b.test], ${bounces} }
 next_hop: { sender_routes: [{ sender: "@other.test", host: mx, pool: other }],
@@ -25,7 +25,8 @@ next_hop: { sender_routes: [{ sender: "@other.test", host: mx, pool: other }],
     resolve: async (name: string) => (isPublished(name) ? [[spf]] : []),
     resolvePtr: async () => ['mx.own.test'],
   } as unknown as DnsResolver;
-  const nodes = [{ id: 'n', hasSecret: true, profile: sendingProfile(config, [], ['192.0.2.1']) }];
+  const profile = sendingProfile({ ...config, ...senders }, [], ['192.0.2.1']);
+  const nodes = [{ id: 'n', hasSecret: true, profile }];
   const checks = await new DomainChecker(resolver, nodes, []).check(domain);
   return checks
     .filter(({ subject }) => subject.startsWith('bounces.'))
@@ -55,4 +56,15 @@ it("checks the return domain of the customer's own organization, once", async ()
 
 it('checks no return domain if no node sets a return path', async () => {
   expect(await returnChecks('a.test', '', null)).toEqual([]);
+});
+
+it('checks no return domain for a customer whose login gets no return path', async () => {
+  const bounces = 'return_path_logins: [Ann]';
+  const authSenders = [
+    { user: 'ann', sender: '@a.test' },
+    { user: 'cy', sender: '@c.test' },
+  ];
+  expect(await returnChecks('a.test', bounces, null, { authSenders })).toHaveLength(2);
+  expect(await returnChecks('c.test', bounces, null, { authSenders })).toEqual([]);
+  expect(await returnChecks('c.test', bounces, null, { authSenders, apiPort: 80 })).toHaveLength(2);
 });

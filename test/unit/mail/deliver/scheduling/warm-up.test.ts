@@ -9,7 +9,7 @@ import {
   warmUpVerdict,
 } from '../../../../../src/mail/deliver/scheduling/warm-up.js';
 import { allRefused } from '../../../../../src/mail/deliver/smtp/sending.js';
-import { readBudgets } from '../../../../../src/mail/queue/warm-up-budgets.js';
+import { budgetWithin, readBudgets } from '../../../../../src/mail/queue/warm-up-budgets.js';
 import { MemoryJobStore, TestClock } from '../../../../../src/testing/exports.js';
 
 const MINUTE_MS = 60_000;
@@ -93,6 +93,28 @@ describe('a warm-up budget', () => {
     }
     expect(byHour.reduce((sum, sent) => sum + sent)).toBe(100);
     expect(Math.max(...byHour.slice(1))).toBe(5);
+  });
+
+  it.for([
+    ['warming', 1],
+    ['warming', 21],
+    ['halved', 12],
+    ['fixed', 12],
+  ] as const)('gives a backlog what is forecast when %s at %i:00', async ([state, hour]) => {
+    const { clock, slots, offer, send, budget } = await warmingAddress();
+    await clock.advance(hour * 60 * MINUTE_MS);
+    if (state === 'halved') for (let at = 0; at < 3; at += 1) await send(1, 'refused');
+    while (await send(1));
+    if (state === 'fixed') await slots.overrideBudget(FIELD, 120);
+    const before = await budget();
+    expect(before.state).toBe(state);
+    const forecast = budgetWithin(before, clock.now(), 3 * DAY_MS);
+    let sent = 0;
+    for (let minute = 0; minute < 3 * 24 * 60; minute += 30) {
+      await clock.advance(30 * MINUTE_MS);
+      for (let more = 1; more > 0; sent += more) more = await offer(50);
+    }
+    expect(forecast / sent).toBeCloseTo(1, 1);
   });
 
   it('lets the first message of a login pass a newsletter at any time of the day', async () => {
