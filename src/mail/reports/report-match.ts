@@ -81,7 +81,7 @@ export function sealedTransaction(
 ): QuotedTransaction | null {
   if (sealed === null) return null;
   const { hasRecipient, ...fields } = sealed;
-  const sample: MailEventData = { ...fields, type: 'delivered', queueId };
+  const sample: MailEventData = { ...fields, type: 'delivered', queueId, tags: events[0]?.tags };
   const names = recipients === 1 ? [sealed.to] : addresses.filter(hasRecipient);
   const recorded = new Map(
     events.filter(({ type }) => type === 'delivered').map((one) => [addressKey(one.to), one]),

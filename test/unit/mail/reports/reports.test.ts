@@ -3,7 +3,7 @@
 import { describe, expect, it } from 'vitest';
 import type { MailEvent } from '../../../../src/mail/history/history-types.js';
 import { reportTokensIn } from '../../../../src/mail/message/report-token.js';
-import { matchReport } from '../../../../src/mail/reports/report-match.js';
+import { matchReport, sealedTransaction } from '../../../../src/mail/reports/report-match.js';
 import { parseReport, type StatusReport } from '../../../../src/mail/reports/status-report.js';
 import { complaintText } from '../../../harness/feedback-report.js';
 
@@ -162,4 +162,11 @@ describe('matchReport', () => {
     const failures = await failuresOf(`${member}\n\n${member}`, 'team@b.test');
     expect(failures).toMatchObject([{ event: { to: 'team@b.test', late: true }, refusal: null }]);
   });
+});
+
+it('keeps the tags for a report about a delivery that a crashed node has not recorded', () => {
+  const delivery = { queueId: 'q1', from: 'a@app.test', to: 'b@example.org' };
+  const accepted = { ...delivery, id: '1-0', at: 1, type: 'accepted', tags: { a: 'b' } };
+  const token = { queueId: 'q1', recipients: 1, sealed: delivery };
+  expect(sealedTransaction(token, [accepted], [])?.sole).toMatchObject({ tags: { a: 'b' } });
 });
