@@ -8,6 +8,7 @@ import { PACED_MARK, PAUSED_REASON } from '../queue/destination-status.js';
 import { isHandedOver } from '../queue/handover-format.js';
 import type { MailPayload } from '../queue/queue.js';
 import { addressOfGroup, unreservedGroup, withAddress, withPool } from '../queue/source-groups.js';
+import { blameOf } from '../reply-causes.js';
 import type { MxLookup } from './dns/mx-lookup.js';
 import type { PoolMembers } from './handover/pool-members.js';
 import { overflowOf, type PoolAddress } from './routing/pools.js';
@@ -52,14 +53,17 @@ export class PoolSender {
     if (overflow === undefined) return this.#sendFromPool(job, request, pool, sendFrom);
     const hasMessage = (name: string) =>
       pools.get(name)?.some(({ address }) => address === addressOfGroup(job.group));
-    // A message that has moved stays, since greylisting expects a retry from the same address.
-    const hasMoved = hasMessage(overflow) && !hasMessage(pool);
+    // Greylisting expects a retry from the same address, but a refused address is not worth one.
+    const stays =
+      hasMessage(overflow) &&
+      !hasMessage(pool) &&
+      blameOf({ code: 0, reason: job.reason }) !== 'address';
     const fromPool = () => this.#sendFromPool(job, { ...request, claim: job.id }, pool, sendFrom);
     const fromOverflow = () => this.#sendFromPool(job, request, overflow, sendFrom);
-    const first = await (hasMoved ? fromOverflow() : fromPool());
+    const first = await (stays ? fromOverflow() : fromPool());
     if (first.is === 'tried' || first.pauseMs === 0) return first;
-    if (!hasMoved && !first.isOverBudget) return first;
-    const second = await (hasMoved ? fromPool() : fromOverflow());
+    if (!stays && !first.isOverBudget) return first;
+    const second = await (stays ? fromPool() : fromOverflow());
     return second.is === 'tried' || second.pauseMs === 0 ? second : earliestOf([first, second]);
   }
 

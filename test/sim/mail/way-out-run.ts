@@ -29,6 +29,8 @@ export interface WayOutPlan {
   readonly hasReturnPath: boolean;
   /** The key for the mailing's domain is added after an hour. */
   readonly hasLateKey: boolean;
+  /** The provider refuses the address of the overflow pool instead of the pool's own. */
+  readonly isOverflowTroubled: boolean;
 }
 
 const [LOGIN] = USERS;
@@ -76,6 +78,7 @@ export function randomWayOutPlan(chance: Chance): WayOutPlan {
     fullMailboxes: chance.pick([0, 4]),
     hasReturnPath: trouble === 'throttled return path' || chance.of(0.6),
     hasLateKey: chance.of(0.4),
+    isOverflowTroubled: chance.of(0.35),
   };
 }
 
@@ -108,14 +111,16 @@ export class WayOutStory {
   constructor(world: MailWorld, plan: WayOutPlan) {
     this.#world = world;
     this.#plan = plan;
-    const troubled = ADDRESS_TROUBLES.some((one) => one === plan.trouble) ? plan.troubled : 0;
+    const hasTrouble = ADDRESS_TROUBLES.some((one) => one === plan.trouble);
+    const isUsable = !(hasTrouble && plan.hasOverflow && plan.isOverflowTroubled);
+    const troubled = hasTrouble && isUsable ? plan.troubled : 0;
     this.#routes = {
       own: ADDRESSES.slice(0, plan.addresses).map((address, at) => ({
         address,
         warmsUp: plan.warmsUp,
         isUsable: at >= troubled,
       })),
-      overflow: plan.hasOverflow ? { address: SPARE, warmsUp: false, isUsable: true } : undefined,
+      overflow: plan.hasOverflow ? { address: SPARE, warmsUp: false, isUsable } : undefined,
     };
   }
 
@@ -164,8 +169,9 @@ export class WayOutStory {
     const { trouble, step } = this.#plan;
     world.loop.note('site', JSON.stringify(this.#plan));
     world.ledger.count(`way out: ${trouble}`);
-    const unusable = this.#routes.own.flatMap((one) => (one.isUsable ? [] : one.address));
-    for (const address of [SPARE, ...this.#routes.own.map((one) => one.address)]) {
+    const { own, overflow = [] } = this.#routes;
+    const unusable = own.concat(overflow).flatMap((one) => (one.isUsable ? [] : one.address));
+    for (const address of [SPARE, ...own.map((one) => one.address)]) {
       if (trouble === 'missing' && unusable.includes(address)) continue;
       const machine = world.chance.pick(world.machines);
       machine.poolAddresses = [...machine.poolAddresses, address];

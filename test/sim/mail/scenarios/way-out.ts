@@ -23,11 +23,18 @@ const PLAIN: WayOutPlan = {
   fullMailboxes: 0,
   hasReturnPath: false,
   hasLateKey: false,
+  isOverflowTroubled: false,
 };
 
 const PLANS: Readonly<Record<string, Partial<WayOutPlan>>> = {
   'a blocked pool overflows beyond its budget': { trouble: 'listed', messages: 32 },
   'a pool without an address overflows beyond its budget': { trouble: 'missing' },
+  'mail returns from a blocked overflow pool': { trouble: 'listed', isOverflowTroubled: true },
+  'mail returns from a throttled overflow pool': { trouble: 'throttled', isOverflowTroubled: true },
+  'mail waits for no overflow pool without an address': {
+    trouble: 'missing',
+    isOverflowTroubled: true,
+  },
   'full mailboxes leave the budget to first attempts': { hasOverflow: false, fullMailboxes: 4 },
   'waiting mail is signed with a new key': { hasOverflow: false, messages: 12, hasLateKey: true },
   'a throttled domain holds no other domain of its login': {
