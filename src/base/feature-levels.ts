@@ -275,3 +275,5 @@ export const DECLARED_MOVES_LEVEL = 13;
 export const DECLARED_LIMITS_LEVEL = 13;
 /** A script or transaction that tries to write a key of a running import is undone. */
 export const ATOMIC_IMPORT_REFUSAL_LEVEL = 13;
+/** Adds EXPORT and IMPORT HISTORY, and the record of finished imports and exports. */
+export const EXPORT_LEVEL = 13;

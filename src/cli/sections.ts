@@ -2,6 +2,7 @@
 
 import { backupSubcommands, logSubcommand } from './backup/backup.js';
 import type { DeploymentBackups } from './backup/backup-source.js';
+import { EXPORT_SUBCOMMAND } from './export/export-subcommand.js';
 import type { HelpSection } from './frame/subcommand.js';
 import { IMPORT_SUBCOMMAND } from './import/import-subcommand.js';
 import { JOB_CHANGE_SUBCOMMANDS } from './jobs/job-changes.js';
@@ -63,6 +64,7 @@ export function storeSections(product: CliProduct, deployments: DeploymentBackup
         ...KEY_RULE_SUBCOMMANDS,
         ...FEED_SUBCOMMANDS,
         IMPORT_SUBCOMMAND,
+        EXPORT_SUBCOMMAND,
       ],
     },
   ];

@@ -14,6 +14,7 @@ import { isForming } from './failures.js';
 import type { Finding } from './findings.js';
 import { MEMBER_CHECKS, unexplainedConditions } from './member-findings.js';
 import { placementFindings } from './placement-findings.js';
+import { readOnlyFindings } from './read-only-findings.js';
 import { recoveryFindings } from './recovery-findings.js';
 import { RESOURCE_CHECKS } from './resource-findings.js';
 import { scriptFindings } from './script-findings.js';
@@ -60,6 +61,7 @@ export function diagnose(
     ...placementFindings(view),
     ...storeConfigFindings(view),
     ...scriptFindings(view),
+    ...readOnlyFindings(view),
     ...shardStatus,
   ];
   return withFittingAdvice(view, found.sort(problemsFirst));

@@ -8,9 +8,9 @@ import { type SyntaxNode, syntaxTree } from '../../src/store/commands/syntax-tre
 import { syntaxOf } from '../../src/store/commands/syntaxes.js';
 import { dumpValue } from '../../src/store/storage/rdb/dump.js';
 
-/** FUNCTION changes no keys. IMPORT and FEED are refused during a slot migration. */
+/** FUNCTION changes no keys. IMPORT, EXPORT and FEED are refused during a slot migration. */
 export const WRITE_COMMANDS: readonly Command[] = dataRows.filter(
-  ({ flags, name }) => flags.includes('write') && !/^(?:import|function|feed)\|/.test(name),
+  ({ flags, name }) => flags.includes('write') && !/^(?:import|export|function|feed)\|/.test(name),
 );
 
 /** By command group, the commands that create a key `K` for that group to work on. */

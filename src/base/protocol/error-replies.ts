@@ -34,6 +34,7 @@ export type ErrorCode =
   | 'BUSYKEY'
   | 'CROSSSLOT'
   | 'DENIED'
+  | 'ERR'
   | 'IMPORTGONE'
   | 'IMPORTOFFSET'
   | 'MISCONF'

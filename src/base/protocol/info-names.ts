@@ -117,6 +117,7 @@ export const INFO_LISTS = [
   'raft_fault',
   'raft_peer',
   'raft_refusal',
+  'readonly_part',
   'suspended_script',
   'tls_client_certificate',
 ] as const;

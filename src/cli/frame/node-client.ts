@@ -121,6 +121,13 @@ export class NodeClient {
     return this.#awaitReply(reply as Promise<Buffer | null>);
   }
 
+  /** Like askBytes() for a pipeline, which shares one watch for silence. */
+  askAll(commands: readonly CommandWords[]): Promise<readonly unknown[]> {
+    this.#corkUntilNextTick();
+    const replies = commands.map(([word, ...args]) => this.#redis.callBuffer(String(word), args));
+    return this.#awaitReply(Promise.all(replies));
+  }
+
   /** Sends concurrent commands in one write, which costs far less than a write for each. */
   #corkUntilNextTick(): void {
     const { stream } = this.#redis;

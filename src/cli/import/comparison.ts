@@ -9,7 +9,7 @@ import { DEFAULT_LIMITS } from '../../store/keyspace/packing-limits.js';
 import type { StreamValue } from '../../store/keyspace/stream.js';
 import { formatId } from '../../store/keyspace/stream-id.js';
 import { ErrorReply } from '../../store/resp/reply.js';
-import { restoreValue } from '../../store/storage/rdb/dump.js';
+import { haveSameBody, restoreValue } from '../../store/storage/rdb/dump.js';
 import type { NodeClient } from '../frame/node-client.js';
 import { serverTime } from './info.js';
 import type { Source } from './source.js';
@@ -75,12 +75,17 @@ async function differingKey(
   const infos = await Promise.all([source, target].map((client) => client.ask(['INFO', 'server'])));
   const now = Math.max(...infos.map((reply) => serverTime(parseInfo(reply))));
   const differs = (_: Buffer, at: number): boolean => {
-    if (here[at] && there[at]?.equals(here[at])) return false;
     const expireAt = Number(expiries[at]);
     if (there[at] === null && expireAt > 0 && expireAt <= now) return false;
-    return fingerprint(there[at]!, now) !== fingerprint(here[at]!, now);
+    return !isSameValue(there[at]!, here[at]!, now);
   };
   return keys.find(differs) ?? null;
+}
+
+/** Compares two DUMP payloads, without the hash fields that have expired by `now`. */
+export function isSameValue(a: Buffer | null, b: Buffer | null, now: number): boolean {
+  if (a !== null && b !== null && haveSameBody(a, b)) return true;
+  return fingerprint(a, now) === fingerprint(b, now);
 }
 
 /** Equal for DUMP payloads with the same replicated content, whatever their encodings. */

@@ -1,13 +1,12 @@
 // `import`: migrates a running Redis or Valkey server, a Redis Cluster, or a part of one.
 
 import { InvalidArgumentError } from 'commander';
-import { parseStoreUrl } from '../../client/connection/store-url.js';
-import { formatEndpoint } from '../../config/endpoint.js';
 import { CliError } from '../frame/errors.js';
 import type { CliSession } from '../frame/session.js';
 import { type Answer, STATUS, type Subcommand, usageError } from '../frame/subcommand.js';
 import { askAboutShards } from '../shards/shard-view.js';
 import type { CutoverTrigger } from './live-import.js';
+import { checkAnswer } from './report.js';
 import type { ImportRequest } from './run.js';
 
 interface ImportOptions {
@@ -23,6 +22,7 @@ interface ImportOptions {
   readonly writersStopped?: boolean;
   readonly scan?: boolean;
   readonly users?: boolean;
+  readonly again?: boolean;
   readonly cancel?: boolean;
 }
 
@@ -70,6 +70,7 @@ export const IMPORT_SUBCOMMAND: Subcommand = {
     { flags: '--sentinel-master <name>', help: 'master name, if --from lists Sentinels' },
     { flags: '--sentinel-user <name>', help: 'user of the Sentinels, if they have their own' },
     { flags: '--sentinel-password <text>', help: 'password of the Sentinels, likewise' },
+    { flags: '--again', help: 'repeat an import that has finished' },
     { flags: '--cancel', help: 'cancel an import and delete what it has copied' },
   ],
   async run({ session, given }) {
@@ -88,12 +89,12 @@ export const IMPORT_SUBCOMMAND: Subcommand = {
   },
 };
 
-function collect(text: string, previous: readonly string[] = []): readonly string[] {
+export function collect(text: string, previous: readonly string[] = []): readonly string[] {
   if (text === '') throw new InvalidArgumentError('The value must not be empty.');
   return [...previous, text];
 }
 
-function readDatabase(text: string): number {
+export function readDatabase(text: string): number {
   if (/^(?:\d|1[0-5])$/.test(text)) return Number(text);
   throw new InvalidArgumentError('Helios has the databases 0 to 15.');
 }
@@ -111,48 +112,29 @@ function usageProblem(options: ImportOptions): string | null {
   return cutOver && !writersStopped && fenceUser === undefined ? UNFENCED_PART_ERROR : null;
 }
 
-/** The URL's scheme is optional. A TLS source uses the same certificate options as the target. */
 async function requestOf(session: CliSession, options: ImportOptions): Promise<ImportRequest> {
-  const { from = '', prefix = [], toDb, sentinelMaster, sentinelUser, sentinelPassword } = options;
-  const { Sentinels } = await import('./sentinels.js');
+  const { from = '', prefix = [], toDb } = options;
+  const { locateServer } = await import('./server-url.js');
   const { Part } = await import('./part.js');
-  const url = parseStoreUrl(from.includes('://') ? from : `redis://${from}`);
-  if (typeof url === 'string') throw new CliError(`--from: ${url}`);
-  const { hosts, username, password, db } = url;
-  if (hosts.length === 0) throw new CliError('--from: give the address of a server');
-  const access = { username, password, tls: url.tls ? session.certificates() : null };
-  const sentinelAccess =
-    sentinelPassword === undefined
-      ? access
-      : { ...access, username: sentinelUser ?? '', password: sentinelPassword };
-  const sentinels =
-    sentinelMaster === undefined
-      ? null
-      : await Sentinels.discover(hosts, sentinelAccess, sentinelMaster);
-  const at = sentinels?.primary ?? hosts[0]!;
+  const { at, sentinels, name, access, db } = await locateServer(session, '--from', from, options);
   const prefixes = prefix.map((text) => Buffer.from(text).latin1Slice());
   const part = isPart(options) ? new Part(db, toDb ?? db, prefixes) : null;
   return {
     from: at,
     sentinels,
-    name: (sentinelMaster ?? formatEndpoint(at)) + (part === null ? '' : `/${db}`),
+    name: name + (part === null ? '' : `/${db}`),
     access,
     part,
     fencedUsers: options.fenceUser ?? [],
     usesScan: options.scan === true,
     copiesUsers: options.users === true,
+    isRepeated: options.again === true,
   };
 }
 
 async function check(session: CliSession, request: ImportRequest): Promise<Answer> {
   const { checkImport } = await import('./run.js');
-  const { findings, hasProblems } = await checkImport(session, request);
-  const verdict = hasProblems ? 'The problems would stop the import.' : 'The import can begin.';
-  return {
-    lines: [...findings.map(({ level, text }) => `${level}: ${text}`), verdict],
-    data: { findings },
-    status: hasProblems ? STATUS.failed : STATUS.done,
-  };
+  return checkAnswer(await checkImport(session, request), 'import');
 }
 
 async function migrate(

@@ -47,10 +47,19 @@ export function* valueCommands(key: string, value: Value, expireAt: number): Gen
   } else if (valueBytes(value) <= PIECE_BYTES) {
     yield ['RESTORE', key, String(expireAt), dumpValue(value)!, 'REPLACE', 'ABSTTL'];
   } else {
-    yield ['DEL', key];
-    yield* collectionCommands(key, value);
-    if (expireAt > 0) yield ['PEXPIREAT', key, String(expireAt)];
+    yield* pieceCommands(key, value, expireAt);
   }
+}
+
+/** The same without a DUMP of the elements. The key cannot expire before it is complete. */
+export function* pieceCommands(key: string, value: Value, expireAt: number): Generator<Args> {
+  yield ['DEL', key];
+  if (typeof value !== 'object' || value.type === 'string') {
+    yield* stringCommands(['SET', key, textOf(value)]);
+  } else {
+    yield* collectionCommands(key, value);
+  }
+  if (expireAt > 0) yield ['PEXPIREAT', key, String(expireAt)];
 }
 
 /** Smaller commands with the same effect as a replicated command, where that is possible. */

@@ -1,8 +1,10 @@
-// Function libraries belong to a whole server. The import of a part therefore never replaces or
-// deletes one: it adds those that the target lacks, just before the cutover.
+// Function libraries belong to a whole server. The import or export of a part therefore never
+// replaces or deletes one: it adds those that the target lacks.
 
+import { parseInfo } from '../../base/protocol/info-reply.js';
 import { CliError } from '../frame/errors.js';
-import type { ImportJob } from './job.js';
+import type { Server } from './key-scan.js';
+import type { Source } from './source.js';
 
 interface Library {
   readonly name: string;
@@ -11,18 +13,26 @@ interface Library {
   readonly functions: readonly string[];
 }
 
+export interface LibrarySides {
+  readonly primaries: { readonly sources: readonly Server[] };
+  readonly target: Pick<Source, 'ask' | 'withClient'>;
+}
+
 const LIST_COMMAND = ['FUNCTION', 'LIST', 'WITHCODE'];
 
 /** The source's libraries that the target lacks, and a description of each that collides. */
 export async function compareLibraries({
   primaries,
   target,
-}: ImportJob): Promise<{ missing: readonly Library[]; collisions: readonly string[] }> {
-  const existing = parseLibraries(await (await target.connection()).askBytes(LIST_COMMAND));
+}: LibrarySides): Promise<{ missing: readonly Library[]; collisions: readonly string[] }> {
+  const existing = parseLibraries(
+    await target.withClient((client) => client.askBytes(LIST_COMMAND)),
+  );
   const missing = new Map<string, Library>();
   const collisions = new Set<string>();
   for (const source of primaries.sources) {
-    if (Number.parseInt((await source.info()).redis_version ?? '', 10) < 7) continue;
+    const info = parseInfo(await source.withClient((client) => client.ask(['INFO'])));
+    if (Number.parseInt(info.redis_version ?? '', 10) < 7) continue;
     const reply = await source.withClient((client) => client.askBytes(LIST_COMMAND));
     for (const library of parseLibraries(reply)) {
       const rival = existing.find((other) => sharesName(library, other));
@@ -39,7 +49,7 @@ export async function compareLibraries({
   return { missing: [...missing.values()], collisions: [...collisions] };
 }
 
-export async function addLibraries(job: ImportJob): Promise<void> {
+export async function addLibraries(job: LibrarySides): Promise<void> {
   const { missing, collisions } = await compareLibraries(job);
   if (collisions.length > 0) throw new CliError(collisions.join('\n'));
   for (const { code } of missing) await job.target.ask(['FUNCTION', 'LOAD', code]);

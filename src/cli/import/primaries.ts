@@ -42,7 +42,7 @@ export class Primaries {
       if (info.cluster_enabled === '1') return await Primaries.#discoverCluster(seed);
       if (info.role === 'slave') {
         const primary = `${info.master_host}:${info.master_port}`;
-        throw new CliError(`${seed.address} is a replica: import from its primary, ${primary}`);
+        throw new CliError(`${seed.address} is a replica: use its primary, ${primary}`);
       }
       return new Primaries([new Source(at, access)], null, sentinels);
     } finally {
@@ -60,6 +60,10 @@ export class Primaries {
     }
     if (sources.size === 0) throw new CliError(`the cluster of ${seed.address} serves no slots`);
     return new Primaries([...sources.values()], formatSlotOwners(ranges), null);
+  }
+
+  get isCluster(): boolean {
+    return this.#initialSlotOwners !== null;
   }
 
   async keyCounts(): Promise<ReadonlyMap<number, number>> {

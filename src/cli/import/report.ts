@@ -1,7 +1,8 @@
-// What the checks before an import have found. Each line says what to do.
+// What the checks before an import or an export have found. Each line says what to do.
 
 import { isErrorReply } from '../../base/protocol/error-replies.js';
 import { CliError } from '../frame/errors.js';
+import { type Answer, STATUS } from '../frame/subcommand.js';
 
 export interface ImportFinding {
   /** A problem stops the import. */
@@ -49,4 +50,14 @@ export class CheckReport {
     const problems = fresh.filter(({ level }) => level === 'problem');
     if (problems.length > 0) throw new CliError(problems.map(({ text }) => text).join('\n'));
   }
+}
+
+/** The output of --check. */
+export function checkAnswer({ findings, hasProblems }: CheckReport, what: string): Answer {
+  const verdict = hasProblems ? `The problems would stop the ${what}.` : `The ${what} can begin.`;
+  return {
+    lines: [...findings.map(({ level, text }) => `${level}: ${text}`), verdict],
+    data: { findings },
+    status: hasProblems ? STATUS.failed : STATUS.done,
+  };
 }

@@ -5,6 +5,7 @@ import type { NodeAddress, NodeCredentials } from '../frame/node-client.js';
 import type { CliSession } from '../frame/session.js';
 import { runChecks } from './checks.js';
 import type { CutoverReport } from './cutover.js';
+import { refuseRepetition } from './history.js';
 import type { ImportJob } from './job.js';
 import { quoteKey } from './large-values.js';
 import { type CutoverTrigger, LiveImport } from './live-import.js';
@@ -28,6 +29,8 @@ export interface ImportRequest {
   readonly fencedUsers: readonly string[];
   readonly usesScan: boolean;
   readonly copiesUsers: boolean;
+  /** The operator allows repeating a finished import. */
+  readonly isRepeated: boolean;
 }
 
 export interface ImportOutcome extends CutoverReport {
@@ -92,12 +95,23 @@ async function withCheckedJob<Result>(
         if (copiesUsers) await users.copyNamedUsers();
       },
     };
+    if (previous === null && !request.isRepeated) await checkHistory(session, job);
     await runChecks(job, usesScan);
     const users = await UserTransfer.compare(job);
     users.addFindings(report, copiesUsers);
     return await work(job, users);
   } finally {
     primaries.close();
+  }
+}
+
+async function checkHistory(session: CliSession, job: ImportJob): Promise<void> {
+  const { name, primaries, target, report } = job;
+  const { part } = target;
+  for (const db of part === null ? (await primaries.keyCounts()).keys() : [part.targetDb]) {
+    const peer = part === null ? `${name}/${db}` : name;
+    const prefixes = part?.prefixes ?? [];
+    await report.attempt(() => refuseRepetition(session, 'import', peer, { db, prefixes }));
   }
 }
 

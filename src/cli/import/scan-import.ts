@@ -12,13 +12,12 @@ import {
   UnsupportedValueError,
 } from '../../store/storage/rdb/dump.js';
 import { CliError } from '../frame/errors.js';
-import type { NodeClient } from '../frame/node-client.js';
 import { type DatabaseKey, findDifference } from './comparison.js';
 import type { CutoverReport } from './cutover.js';
 import { DataSurvey } from './data-survey.js';
 import { serverTime } from './info.js';
 import type { ImportJob } from './job.js';
-import { scanKeys } from './key-scan.js';
+import { dumpPage, keysIn } from './key-scan.js';
 import { decodeDump, quoteKey, valueCommands } from './large-values.js';
 import { addLibraries } from './libraries.js';
 import type { Part } from './part.js';
@@ -112,7 +111,10 @@ export async function importByScan(job: ImportJob): Promise<CutoverReport> {
 /** The statistics include the other applications, so every key of a part is compared instead. */
 async function refuseIfChanged(source: Source, target: ImportTarget, part: Part): Promise<void> {
   const scope = { budgetMs: Infinity, bytesMax: Infinity, sourceDb: part.sourceDb };
-  for (const pages of [keysOf(source, part.sourceDb, true, part), target.keysOf(part)]) {
+  for (const pages of [
+    keysIn(source, part.sourceDb, part.prefixes, SCAN_COUNT),
+    target.keysOf(part),
+  ]) {
     for await (const keys of pages) {
       const places = keys.map((key) => ({ db: part.targetDb, key: key.latin1Slice() }));
       const found = await findDifference(source, await target.connection(), places, scope);
@@ -192,51 +194,16 @@ async function* dumpKeys(source: Source, part: Part | null): AsyncGenerator<read
   // Some proxies have only database 0, and no SELECT.
   const needsSelect = databases.some((db) => db !== 0);
   for (const db of databases) {
-    for await (const keys of keysOf(source, db, needsSelect, part)) {
-      yield await inDatabase(source, db, needsSelect, (client) =>
-        Promise.all(keys.map((key) => dumpKey(client, db, key))),
-      );
+    const selected = needsSelect ? db : null;
+    for await (const keys of keysIn(source, selected, part?.prefixes ?? [], SCAN_COUNT)) {
+      yield (await dumpPage(source, selected, keys, 'PTTL')).map(({ key, dump, expiry }) => ({
+        db,
+        key: key.latin1Slice(),
+        dump,
+        expireAt: expiry === null ? null : Date.now() + expiry,
+      }));
     }
   }
-}
-
-function keysOf(
-  source: Source,
-  db: number,
-  needsSelect: boolean,
-  part: Part | null,
-): AsyncGenerator<readonly Buffer[]> {
-  return scanKeys(
-    (words) => inDatabase(source, db, needsSelect, (client) => client.askBytes(words)),
-    part?.prefixes ?? [],
-    SCAN_COUNT,
-  );
-}
-
-/** Selects the database each time, because the connection may be new. */
-function inDatabase<Result>(
-  source: Source,
-  db: number,
-  needsSelect: boolean,
-  work: (client: NodeClient) => Promise<Result>,
-): Promise<Result> {
-  return source.withClient(async (client) => {
-    if (needsSelect) await client.ask(['SELECT', db]);
-    return work(client);
-  });
-}
-
-async function dumpKey(client: NodeClient, db: number, key: Buffer): Promise<DumpedKey> {
-  const [dump, ttl] = await Promise.all([
-    client.askBytes(['DUMP', key]),
-    client.ask(['PTTL', key]),
-  ]);
-  return {
-    db,
-    key: key.latin1Slice(),
-    dump: ttl === -2 ? null : dump,
-    expireAt: ttl === -1 ? null : Date.now() + Number(ttl),
-  };
 }
 
 function payloadOf(key: string, dump: Buffer): string {

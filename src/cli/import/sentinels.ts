@@ -55,7 +55,7 @@ export class Sentinels {
     );
     const moved = answers.find((answer, at) => answer !== null && answer !== this.#expected[at]);
     if (moved === undefined) return;
-    throw new CliError(`the source has failed over to ${moved}: repeat the command`);
+    throw new CliError(`the primary has failed over to ${moved}: repeat the command`);
   }
 }
 

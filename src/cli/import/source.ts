@@ -105,7 +105,7 @@ export class Source {
     this.#runId ??= run_id;
     if (run_id !== this.#runId) throw new CliError(`${this.address} restarted: repeat the command`);
     if (role === 'master') return Number(master_repl_offset);
-    throw new CliError(`${this.address} is no longer the primary: import from the new primary`);
+    throw new CliError(`${this.address} is no longer the primary: use the new primary`);
   }
 
   close(): void {

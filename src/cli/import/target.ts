@@ -83,6 +83,10 @@ export class ImportTarget {
     return this.#session.connected();
   }
 
+  async withClient<Result>(work: (client: NodeClient) => Promise<Result>): Promise<Result> {
+    return work(await this.connection());
+  }
+
   /** Reads the target's limits, and returns the import that is under way. */
   async prepare(): Promise<ImportStatus | null> {
     this.#argumentMax = (await this.#readConfig('proto-max-bulk-len')) ?? this.#argumentMax;
@@ -275,21 +279,10 @@ export class ImportTarget {
   }
 
   /** Retries while the cluster is unavailable, unless `isDone` finds that an attempt succeeded. */
-  async ask(words: CommandWords, isDone = async (): Promise<boolean> => false): Promise<unknown> {
-    const until = Date.now() + RETRY_TIMEOUT_MS;
-    for (let attempt = 0; ; attempt++) {
-      try {
-        if (attempt > 0 && (await isDone())) return null;
-        return await this.#session.ask(words);
-      } catch (error) {
-        const isTransient =
-          error instanceof UnreachableError ||
-          error instanceof CliError ||
-          hasErrorCode(error, ...RETRY_CODES);
-        if (!isTransient || Date.now() > until) throw error;
-        await pause(RETRY_MS);
-      }
-    }
+  ask(words: CommandWords, isDone = async (): Promise<boolean> => false): Promise<unknown> {
+    return retrying(async (isRetry) =>
+      isRetry && (await isDone()) ? null : this.#session.ask(words),
+    );
   }
 
   async #sendBatch(batch: readonly KeyCommand[], to: number, db: number): Promise<void> {
@@ -315,7 +308,31 @@ export class ImportTarget {
   }
 }
 
-function bytesOf(text: string): Buffer {
+/** Repeats `attempt` while the Helios cluster is unavailable. */
+export async function retrying<Result>(
+  attempt: (isRetry: boolean) => Promise<Result>,
+): Promise<Result> {
+  const until = Date.now() + RETRY_TIMEOUT_MS;
+  for (let isRetry = false; ; isRetry = true) {
+    try {
+      return await attempt(isRetry);
+    } catch (error) {
+      const isTransient =
+        error instanceof UnreachableError ||
+        error instanceof CliError ||
+        hasErrorCode(error, ...RETRY_CODES);
+      if (!isTransient || Date.now() > until) throw error;
+      await pause(RETRY_MS);
+    }
+  }
+}
+
+/** The texts in the result are byte strings, as prefixes are. */
+export async function readJson<Result>(session: CliSession, words: CommandWords): Promise<Result> {
+  return JSON.parse((await session.askBytes(words))!.latin1Slice()) as Result;
+}
+
+export function bytesOf(text: string): Buffer {
   return Buffer.from(text, 'latin1');
 }
 

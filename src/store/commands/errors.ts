@@ -8,7 +8,7 @@ import { ErrorReply } from '../resp/reply.js';
  */
 export class StopReply extends ErrorReply {}
 
-/** Refuses a write to imported data. A script or transaction that gets one is rolled back. */
+/** Refuses a write to imported or exported data. A script or transaction that gets one is rolled back. */
 export class ImportingReply extends ErrorReply {}
 
 export const WRONG_TYPE = new ErrorReply(
@@ -42,6 +42,9 @@ export const IMPORT_IN_PROGRESS = new ImportingReply(
 );
 export const KEY_IS_IMPORTED = new ImportingReply(
   'READONLY keys with this prefix are being imported from another server: see helios-cli import',
+);
+export const KEY_IS_EXPORTED = new ImportingReply(
+  'READONLY these keys are exported to another server: see helios-cli doctor',
 );
 export const OUT_OF_MEMORY = new StopReply(
   "OOM command not allowed when used memory > 'maxmemory'.",

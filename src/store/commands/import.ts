@@ -1,7 +1,7 @@
 // IMPORT: the server side of `helios-cli import`. Each batch names the offset that it continues
 // from, so a retried batch is applied only once.
 
-import { IMPORT_LEVEL, PARTIAL_IMPORT_LEVEL } from '../../base/feature-levels.js';
+import { EXPORT_LEVEL, IMPORT_LEVEL, PARTIAL_IMPORT_LEVEL } from '../../base/feature-levels.js';
 import { DATABASE_COUNT } from '../keyspace/keyspace.js';
 import { ErrorReply, type Reply } from '../resp/reply.js';
 import { databaseIndex, integer } from './arguments.js';
@@ -27,6 +27,7 @@ const IMPORT_UNAVAILABLE = new ErrorReply('ERR IMPORT is not available here');
 const NEEDS_ALL_KEYS = new ErrorReply(
   'NOPERM IMPORT requires permission to read and RESTORE every key in every database',
 );
+const EXPORT_NEEDS_ALL_KEYS = new ErrorReply(NEEDS_ALL_KEYS.text.replace('IMPORT', 'EXPORT'));
 /** Every write to the database is compared with each prefix. */
 const PREFIXES_MAX = 64;
 const TOO_MANY_PREFIXES = new ErrorReply(`ERR an import takes at most ${PREFIXES_MAX} prefixes`);
@@ -34,8 +35,8 @@ const TOO_MANY_PREFIXES = new ErrorReply(`ERR an import takes at most ${PREFIXES
 const FIRST_COMMAND_INDEX = 6;
 
 /**
- * Returns the error for a restricted user who may not run this IMPORT subcommand, or null. An
- * import locks and flushes whole databases, and each carried command needs its own permissions.
+ * Returns the error for a restricted user who may not run this IMPORT or EXPORT subcommand, or
+ * null. Both lock and delete whole databases, and each carried command needs its own permissions.
  */
 export function importRefusal(
   user: Permissions,
@@ -43,10 +44,12 @@ export function importRefusal(
   args: readonly string[],
   catalogue: CommandLookup,
 ): ErrorReply | null {
-  if (!name.startsWith('import|') || !flags.includes('write')) return null;
+  const isExport = name.startsWith('export|');
+  if (!(isExport || name.startsWith('import|')) || !flags.includes('write')) return null;
   for (let db = 0; db < DATABASE_COUNT; db++) {
     // Only a pattern that matches every key matches the empty key.
-    if (!user.readsAllKeys(['restore', '', '0', ''], db)) return NEEDS_ALL_KEYS;
+    if (!user.readsAllKeys(['restore', '', '0', ''], db))
+      return isExport ? EXPORT_NEEDS_ALL_KEYS : NEEDS_ALL_KEYS;
   }
   if (name !== 'import|apply') return null;
   try {
@@ -118,6 +121,10 @@ export const importCommands: readonly Command[] = [
     level: IMPORT_LEVEL,
     docs: ['7.2.0', 'O(1)', 'Returns the progress of the import as JSON.'],
   }),
+  row('import|history', 2, ['readonly', 'admin', 'noscript'], importHistory, {
+    level: EXPORT_LEVEL,
+    docs: ['7.2.0', 'O(1)', 'Returns the finished imports and exports as JSON.'],
+  }),
 ];
 
 function beginImport(context: CommandContext, [, , id, source, ...needed]: Args): Reply {
@@ -152,7 +159,22 @@ function followImport(context: CommandContext, [, , id, stream, offset]: Args): 
 }
 
 function endImport(context: CommandContext, [, , id, offset]: Args): Reply {
-  return importHostOf(context).end(id!, integer(offset!));
+  const host = importHostOf(context);
+  const { status } = host;
+  const reply = host.end(id!, integer(offset!));
+  if (reply instanceof ErrorReply || context.level < EXPORT_LEVEL) return reply;
+  const { source, databases, prefixes } = status!;
+  for (const db of databases) {
+    // The import of a whole server also reserves the databases that the source does not use.
+    if (prefixes === undefined && context.keyspace.database(db).size === 0) continue;
+    const peer = prefixes === undefined ? `${source}/${db}` : source;
+    context.transfers?.add({ kind: 'import', peer, db, prefixes: prefixes ?? [], at: context.now });
+  }
+  return reply;
+}
+
+function importHistory({ transfers }: CommandContext): Reply {
+  return JSON.stringify(transfers?.records ?? []);
 }
 
 function importStatus(context: CommandContext): Reply {

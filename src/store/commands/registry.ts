@@ -4,6 +4,7 @@ import { bitmapCommands } from './bitmaps/bitmaps.js';
 import { blockingPopCommands } from './blocking-pops.js';
 import { Catalogue } from './catalogue.js';
 import { debugCommands } from './debug.js';
+import { exportCommands } from './export.js';
 import { feedCommands } from './feeds/feeds.js';
 import { geoCommands } from './geo/geo.js';
 import { hashCommands } from './hashes/hashes.js';
@@ -61,6 +62,7 @@ export const dataRows: readonly Command[] = [
   ...functionCommands,
   ...pubsubCommands,
   ...importCommands,
+  ...exportCommands,
   ...feedCommands,
 ];
 

@@ -5,10 +5,11 @@
 import { BASE_LEVEL } from '../../base/feature-levels.js';
 import type { Rng } from '../base/rng.js';
 import type { Database } from '../keyspace/database.js';
+import type { KeyPart } from '../keyspace/key-part.js';
 import type { Keyspace } from '../keyspace/keyspace.js';
 import type { PackableValue } from '../keyspace/value.js';
 import type { RegisteredFunction } from '../lua/library-engine.js';
-import type { DoubleReply, Reply } from '../resp/reply.js';
+import type { DoubleReply, ErrorReply, Reply } from '../resp/reply.js';
 import type { ClientTimes } from './client-times.js';
 import type { FeedDefinition } from './feeds/definition.js';
 import { type KeySpecification, onlyKeyOf } from './key-specifications.js';
@@ -329,7 +330,9 @@ export interface CommandContext {
   readonly users: UsersHost | null;
   /** Absent in contexts that cannot run IMPORT. */
   readonly imports?: ImportHost;
-  /** Absent in contexts without a state machine. */
+  /** These three are absent in contexts without a state machine. */
+  readonly exports?: ExportHost;
+  readonly transfers?: TransferHost;
   readonly feeds?: FeedHost;
   /** Set if popped elements may have to return. Call it before an emptied key is deleted. */
   readonly onPop?: PopObserver | null;
@@ -435,6 +438,42 @@ export interface ImportHost {
   follow(id: string, stream: string, offset: number): Reply;
   end(id: string, offset: number): Reply;
   cancel(): Reply;
+}
+
+/** A part that is read-only because of an export. */
+export interface ExportedPart extends KeyPart {
+  /** Chosen by the exporter. A new export of the same part replaces it. */
+  readonly id: string;
+  /** Names the other server and its database. */
+  readonly target: string;
+  readonly state: 'copying' | 'copied' | 'deleting';
+}
+
+/** The exports of this shard (machine/export.ts). */
+export interface ExportHost {
+  readonly parts: readonly ExportedPart[];
+  refusalOf(part: KeyPart): ErrorReply | null;
+  begin(id: string, target: string, part: KeyPart): Reply;
+  finish(id: string, now: number): Reply;
+  purge(id: string, cursor: number): Reply;
+  end(id: string): Reply;
+}
+
+export interface FinishedTransfer extends KeyPart {
+  readonly kind: 'import' | 'export';
+  /** Names the other server and its database. */
+  readonly peer: string;
+  /** Unix ms. */
+  readonly at: number;
+}
+
+/** The finished imports and exports, oldest first (machine/transfer-history.ts). */
+export interface TransferHost {
+  readonly records: readonly FinishedTransfer[];
+  add(record: FinishedTransfer): void;
+  forget(isObsolete: (record: FinishedTransfer) => boolean): void;
+  /** Returns a function that restores the present records. */
+  save(): () => void;
 }
 
 /** The change feeds (machine/feeds/feeds.ts). The `before` methods may throw an ErrorReply. */

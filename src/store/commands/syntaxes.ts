@@ -336,6 +336,11 @@ debug|set-active-expire <0 | 1>
 debug|set-disable-deny-scripts <0 | 1>
 debug|sleep seconds
 debug|stringmatch-len length pattern
+export|begin id target database [prefix] ...
+export|check database [prefix] ...
+export|end id
+export|finish id
+export|purge id cursor
 failover [TO host port [FORCE]] [ABORT] [TIMEOUT milliseconds]
 flushall [ASYNC | SYNC]
 flushdb [ASYNC | SYNC]

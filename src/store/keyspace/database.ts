@@ -60,6 +60,8 @@ export class Database {
   isImporting = false;
   /** The same holds for the keys with these prefixes, while the other keys stay in use. */
   importedPrefixes: readonly string[] = [];
+  /** The keys with these prefixes are read-only for clients, because of an export. */
+  exportedPrefixes: readonly string[] = [];
   readonly #keyspace: DatabaseOwner;
   #table: KeyTable;
   /** Every slot with an expiry, including expired ones. */
@@ -78,6 +80,15 @@ export class Database {
   /** Whether an import owns all keys or some. */
   get hasImport(): boolean {
     return this.isImporting || this.importedPrefixes.length > 0;
+  }
+
+  /** Whether an import or an export keeps clients from writing some keys. */
+  get hasReadOnlyKeys(): boolean {
+    return this.hasImport || this.exportedPrefixes.length > 0;
+  }
+
+  isExported(key: string): boolean {
+    return hasAnyPrefix(key, this.exportedPrefixes);
   }
 
   isImported(key: string): boolean {

@@ -10,6 +10,7 @@ import { MemoryBudget } from '../commands/memory-budget.js';
 import type {
   Command,
   CommandContext,
+  ExportHost,
   FeedHost,
   ImportHost,
   LegacyAccounting,
@@ -19,6 +20,7 @@ import type {
   ScriptHost,
   SettingsHost,
   SubscriberView,
+  TransferHost,
   UsersHost,
 } from '../commands/spec.js';
 import type { Database } from '../keyspace/database.js';
@@ -46,6 +48,8 @@ export class ExecutionContext implements CommandContext {
   readonly settings: SettingsHost | null;
   readonly users: UsersHost | null;
   readonly imports?: ImportHost;
+  exports?: ExportHost;
+  transfers?: TransferHost;
   feeds?: FeedHost;
   onPop: PopObserver | null = null;
   #seed = 0;

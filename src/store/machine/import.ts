@@ -7,10 +7,11 @@
 
 import { BASE_LEVEL, CHECKED_IMPORT_LEVEL, IMPORT_LEVEL } from '../../base/feature-levels.js';
 import type { Catalogue } from '../commands/catalogue.js';
-import { IMPORT_IN_PROGRESS, KEY_IS_IMPORTED } from '../commands/errors.js';
+import { IMPORT_IN_PROGRESS, KEY_IS_EXPORTED, KEY_IS_IMPORTED } from '../commands/errors.js';
 import { keyPositions } from '../commands/key-specifications.js';
 import type { Args, Command, ImportedCommand, ImportHost, ImportStatus } from '../commands/spec.js';
 import { type Database, hasAnyPrefix } from '../keyspace/database.js';
+import { overlaps } from '../keyspace/key-part.js';
 import type { Keyspace } from '../keyspace/keyspace.js';
 import { ErrorReply, OK, type Reply } from '../resp/reply.js';
 import type { StatePart } from './parts.js';
@@ -21,11 +22,14 @@ type RunImportedCommand = (args: readonly string[], db: number) => Reply;
 /** The stream id during the initial copy, when offsets count batches. */
 const INITIAL_COPY = 'copy';
 
-/** The table slots that one IMPORT PURGE visits. Deleting their keys takes a few milliseconds. */
+/** The table slots that one PURGE visits. Deleting their keys takes a few milliseconds. */
 const PURGED_SLOTS = 5_000;
 
 const NO_SUCH_IMPORT = new ErrorReply(
   'IMPORTGONE there is no such import: it has ended, or another began',
+);
+const PART_IS_EXPORTED = new ErrorReply(
+  'ERR an export keeps keys of this part read-only: see helios-cli doctor',
 );
 
 export class Import implements ImportHost, StatePart {
@@ -46,13 +50,14 @@ export class Import implements ImportHost, StatePart {
     this.#runCommand = run;
   }
 
-  /** The error for a client's command on a database that has imported keys; null if it may run. */
+  /** The error for a client's command on a database that has read-only keys; null if it may run. */
   refusalOf({ isWrite, keys }: Command, args: Args, db: Database): ErrorReply | null {
     if (!isWrite || keys.length === 0 || this.#isWriting) return null;
     if (db.isImporting) return IMPORT_IN_PROGRESS;
     // The number of arguments has not been checked yet.
-    const isImported = (at: number): boolean => at < args.length && db.isImported(args[at]!);
-    return keyPositions(keys, args).some(isImported) ? KEY_IS_IMPORTED : null;
+    const used = keyPositions(keys, args).flatMap((at) => args[at] ?? []);
+    if (used.some((key) => db.isImported(key))) return KEY_IS_IMPORTED;
+    return used.some((key) => db.isExported(key)) ? KEY_IS_EXPORTED : null;
   }
 
   /** Reserves every empty database, in case the source starts to use more of them. */
@@ -62,10 +67,12 @@ export class Import implements ImportHost, StatePart {
       return underWay(before);
     }
     const own = before?.databases ?? [];
-    const isFree = ({ index, size }: Database): boolean => size === 0 || own.includes(index);
+    const isFree = ({ index, size, hasReadOnlyKeys }: Database): boolean =>
+      (size === 0 && !hasReadOnlyKeys) || own.includes(index);
     const free = this.#keyspace.databases.filter(isFree).map(({ index }) => index);
     const used = needed.find((index) => !free.includes(index));
     if (used !== undefined) {
+      if (this.#keyspace.databases[used]?.hasReadOnlyKeys) return PART_IS_EXPORTED;
       const size = this.#keyspace.databases[used]?.size;
       const why = size === undefined ? 'does not exist here' : `has ${size} keys here`;
       return new ErrorReply(`ERR database ${used} ${why}: it must be empty to take an import`);
@@ -79,6 +86,10 @@ export class Import implements ImportHost, StatePart {
   beginPart(id: string, source: string, db: Database, prefixes: readonly string[]): Reply {
     const before = this.status;
     if (before === null) {
+      const exported = { db: db.index, prefixes: db.exportedPrefixes };
+      if (db.hasReadOnlyKeys && overlaps(exported, { db: db.index, prefixes })) {
+        return PART_IS_EXPORTED;
+      }
       const key = firstKeyOf(db, prefixes);
       if (key !== null) {
         return new ErrorReply(`ERR the key ${quote(key)} exists in database ${db.index}`);
@@ -112,15 +123,10 @@ export class Import implements ImportHost, StatePart {
 
   #purgeFrom(cursor: number, { databases, prefixes = [] }: ImportStatus): number {
     if (prefixes.length === 0) return 0;
-    const { table, index } = this.#keyspace.database(databases[0]!);
-    const end = Math.min(cursor + PURGED_SLOTS, table.slotCount);
-    const keys: string[] = [];
-    for (let slot = cursor; slot < end; slot++) {
-      const key = table.isUsed(slot) ? table.keyAt(slot)! : null;
-      if (key !== null && hasAnyPrefix(key, prefixes)) keys.push(key);
-    }
-    if (keys.length > 0) this.#write(() => this.#runCommand(['DEL', ...keys], index));
-    return end < table.slotCount ? end : 0;
+    const db = databases[0]!;
+    return deleteKeysFrom(this.#keyspace.database(db), prefixes, cursor, (args) =>
+      this.#write(() => this.#runCommand(args, db)),
+    );
   }
 
   apply(
@@ -247,6 +253,23 @@ export class Import implements ImportHost, StatePart {
       this.#keyspace.database(index).isImporting = isImporting;
     }
   }
+}
+
+/** One step of deleting the keys with the prefixes. Returns the next cursor, or 0 at the end. */
+export function deleteKeysFrom(
+  { table }: Database,
+  prefixes: readonly string[],
+  cursor: number,
+  run: (args: readonly string[]) => Reply,
+): number {
+  const end = Math.min(cursor + PURGED_SLOTS, table.slotCount);
+  const keys: string[] = [];
+  for (let slot = cursor; slot < end; slot++) {
+    const key = table.isUsed(slot) ? table.keyAt(slot)! : null;
+    if (key !== null && hasAnyPrefix(key, prefixes)) keys.push(key);
+  }
+  if (keys.length > 0) run(['DEL', ...keys]);
+  return end < table.slotCount ? end : 0;
 }
 
 function underWay({ source }: ImportStatus): ErrorReply {

@@ -51,6 +51,7 @@ import {
   type PopObserver,
   type SubscriberView,
 } from '../commands/spec.js';
+import type { Database } from '../keyspace/database.js';
 import { Keyspace } from '../keyspace/keyspace.js';
 import { work } from '../keyspace/work.js';
 import type { LuaInterpreter } from '../lua/lua-vm.js';
@@ -61,6 +62,7 @@ import { AuditLog } from './audit-log.js';
 import { ClusterSettings } from './cluster-settings.js';
 import { EffectRecorder, type EffectsListener } from './effects.js';
 import { ExecutionContext, execute } from './executor.js';
+import { Exports } from './export.js';
 import type { Feeds } from './feeds/feeds.js';
 import { Import } from './import.js';
 import { KeyPrivileges } from './key-privileges.js';
@@ -79,6 +81,7 @@ import { FORWARDED_COMMAND, ForwardedChanges } from './sharding/forwarded-change
 import { withoutRetry } from './sharding/slot-guard.js';
 import { SLOTS_COMMAND, Slots } from './sharding/slots.js';
 import { SUBSCRIBERS_COMMAND, SubscriberTable } from './subscriber-table.js';
+import { TransferHistory } from './transfer-history.js';
 
 /** Receives the results of this node's own writes, in sequence order. */
 export interface ResultSink {
@@ -162,6 +165,8 @@ export class Machine {
   /** Null without an interpreter. */
   readonly scripting: Scripting | null;
   readonly imports: Import;
+  readonly exports: Exports;
+  readonly transfers = new TransferHistory();
   readonly slots: Slots;
   readonly feeds: Feeds;
   readonly #poppedKeyEvents = new PoppedKeyEvents(this.keyspace, () => this.time);
@@ -248,6 +253,7 @@ export class Machine {
     this.feeds = this.slots.feeds;
     this.feeds.recorder.isHidden = this.privileges.isHiddenFromFeeds;
     this.#atomicWrites = this.#makeAtomicWrites();
+    this.exports = this.#makeExports();
     this.#connectContexts();
     this.#forwardedChanges = new ForwardedChanges({
       slots: this.slots,
@@ -276,6 +282,8 @@ export class Machine {
       this.feeds,
       this.keptPops,
       this.subscribers,
+      this.exports,
+      this.transfers,
     ];
   }
 
@@ -301,6 +309,8 @@ export class Machine {
     };
     for (const context of [this.#writeContext, this.#readContext]) {
       context.feeds = this.feeds;
+      context.exports = this.exports;
+      context.transfers = this.transfers;
       context.memory.onPressure = (bytes) => {
         for (const listener of this.#listeners.memoryPressure) listener(bytes);
       };
@@ -575,14 +585,28 @@ export class Machine {
       slots: this.slots,
       level: () => this.level,
       now: () => this.time,
-      run: (db, args) => {
-        const context = this.#writeContext;
-        context.db = db;
-        return this.#withFeedEvents(
-          this.#executeWithEffects(this.#commands.find(args)!, context, args),
-        );
-      },
+      run: (db, args) => this.#runUnchecked(db, args),
     });
+  }
+
+  #makeExports(): Exports {
+    const { slots, imports, transfers, keptPops } = this;
+    const run = (db: Database, args: readonly string[]): Reply => {
+      const selected = this.#writeContext.db;
+      const reply = this.#runUnchecked(db, args);
+      this.#writeContext.db = selected;
+      return reply;
+    };
+    return new Exports({ slots, imports, transfers, keptPops, run });
+  }
+
+  /** Selects `db`, and runs a write whatever the slots of its keys, and even if they are read-only. */
+  #runUnchecked(db: Database, args: readonly string[]): Reply {
+    const context = this.#writeContext;
+    context.db = db;
+    return this.#withFeedEvents(
+      this.#executeWithEffects(this.#commands.find(args)!, context, args),
+    );
   }
 
   #reportDenial(...denied: Parameters<MachineEvents['denied']>): void {
@@ -851,7 +875,7 @@ export class Machine {
       if (context === this.#writeContext) this.slots.beforeWrite(command);
     }
     if (onRead !== null && command.flags.includes('readonly')) onRead(command, args);
-    if (context.db.hasImport) {
+    if (context.db.hasReadOnlyKeys) {
       const refused = this.imports.refusalOf(command, args, context.db);
       if (refused !== null) return refused;
     }

@@ -109,6 +109,7 @@ async function historyIn(
   const machine = new Machine({ node: '', incarnation: 0 }, luaOf(platform), commands);
   if (aux.size > 0) machine.loadState({ ...parseAux(aux, machine).state, time: 0 });
   machine.imports.load(null);
+  machine.exports.load([]);
   machine.beginCluster();
   // The replay skips most uses of scripts, so it cannot know which ones the cluster evicted.
   if (machine.scripting !== null) machine.scripting.cache.isBounded = false;

@@ -137,7 +137,8 @@ const EXEMPT = {
   'their state has limits of its own':
     'script|load script|flush script|exists function|load function|restore function|delete ' +
     'function|flush function|list function|dump function|stats feed|create feed|delete ' +
-    'feed|list import|begin import|cancel import|part import|purge',
+    'feed|list import|begin import|cancel import|part import|purge import|history ' +
+    'export|check export|begin export|purge export|status',
   'working-memory.test.ts covers compressed payloads': 'restore',
 };
 

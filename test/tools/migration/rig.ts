@@ -149,7 +149,16 @@ export class Rig {
   /** Starts `helios-cli import` from a port or a URL. */
   importer(from: number | string, port: number, ...flags: string[]): Importer {
     const url = typeof from === 'string' ? from : `redis://127.0.0.1:${from}`;
-    const args = ['-p', String(port), 'import', '--from', url, ...flags];
+    return this.#cli(port, ['import', '--from', url, ...flags]);
+  }
+
+  /** Runs another subcommand of `helios-cli`, such as `export`. */
+  cli(port: number, ...words: string[]): Pick<Importer, 'exited' | 'printed' | 'interrupt'> {
+    return this.#cli(port, words);
+  }
+
+  #cli(port: number, words: readonly string[]): Importer {
+    const args = ['-p', String(port), ...words];
     const env = { ...process.env, TMPDIR: this.directory() };
     const child = spawn(join(REPOSITORY, 'bin/helios-cli'), args, { env });
     let output = '';

@@ -106,6 +106,7 @@ const EXCEPTIONS: Readonly<Record<string, string>> = {
   'deploy/restore/data-summary': 'store/storage',
   // Reads the data of other servers.
   'cli/import/': 'store/platform store/storage store/keyspace store/commands store/resp',
+  'cli/export/': 'store/storage store/keyspace store/commands',
 };
 
 /** The layer of a file. The path may begin with `src/`. */

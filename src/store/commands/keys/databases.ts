@@ -7,7 +7,7 @@ import { countReads } from '../../keyspace/work.js';
 import { ErrorReply, OK, type Reply } from '../../resp/reply.js';
 import { int32 } from '../arguments.js';
 import { asRequest } from '../effects.js';
-import { DATABASE_OUT_OF_RANGE, IMPORT_IN_PROGRESS, SYNTAX } from '../errors.js';
+import { DATABASE_OUT_OF_RANGE, IMPORT_IN_PROGRESS, KEY_IS_EXPORTED, SYNTAX } from '../errors.js';
 import { type Args, type Command, type CommandContext, rowsOf } from '../spec.js';
 import { noteFlushedLists } from './flushed-lists.js';
 import { markFlushedMail } from './flushed-mail.js';
@@ -33,12 +33,29 @@ function checkFlushMode(args: Args): void {
   if (args.length > 2 || !FLUSH_MODES.has(args[1]!.toLowerCase())) throw SYNTAX;
 }
 
+function checkWritable(databases: readonly Database[]): void {
+  if (databases.some(({ hasImport }) => hasImport)) throw IMPORT_IN_PROGRESS;
+  if (databases.some(({ hasReadOnlyKeys }) => hasReadOnlyKeys)) throw KEY_IS_EXPORTED;
+}
+
+/** An operator who flushes a trial import wants to import again. */
+function forgetImports(context: CommandContext, databases: readonly Database[]): void {
+  const { transfers, keyspace } = context;
+  if (!transfers?.records.length) return;
+  keyspace.savepoint.protect(transfers);
+  transfers.forget(
+    ({ kind, db }) => kind === 'import' && databases.includes(keyspace.database(db)),
+  );
+}
+
 function flush(context: CommandContext, databases: readonly Database[]): void {
   const { keyspace, now } = context;
+  checkWritable(databases);
   keyspace.savepoint.protect(keyspace.massDeletions);
   context.feeds?.beforeFlush(databases);
   markFlushedMail(context, databases);
   noteFlushedLists(context, databases);
+  forgetImports(context, databases);
   for (const { index, size } of databases) {
     if (size > 0) keyspace.massDeletions.flushedAt.set(index, now);
   }
@@ -47,16 +64,13 @@ function flush(context: CommandContext, databases: readonly Database[]): void {
 
 function flushdb(context: CommandContext, args: Args): Reply {
   checkFlushMode(args);
-  if (context.db.hasImport) throw IMPORT_IN_PROGRESS;
   flush(context, [context.db]);
   return OK;
 }
 
 function flushall(context: CommandContext, args: Args): Reply {
   checkFlushMode(args);
-  const { databases } = context.keyspace;
-  if (databases.some(({ hasImport }) => hasImport)) throw IMPORT_IN_PROGRESS;
-  flush(context, databases);
+  flush(context, context.keyspace.databases);
   return OK;
 }
 
@@ -68,7 +82,7 @@ function swapdb(context: CommandContext, args: Args): Reply {
   const { keyspace } = context;
   const a = keyspace.database(first);
   const b = keyspace.database(second);
-  if (a.hasImport || b.hasImport) throw IMPORT_IN_PROGRESS;
+  checkWritable([a, b]);
   // Emitting an event per key would take far longer than the fuel charged to the script covers.
   const changesAll = context.inScript && context.level >= SCRIPT_SWAP_LEVEL;
   if (a === b) return OK;

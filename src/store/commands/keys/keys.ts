@@ -12,7 +12,14 @@ import { countBytes, countCopy } from '../../keyspace/work.js';
 import { OK, type Reply, SimpleString } from '../../resp/reply.js';
 import { argument, database } from '../arguments.js';
 import { asValues } from '../effects.js';
-import { KEY_IS_IMPORTED, NO_SUCH_KEY, OUT_OF_MEMORY, SAME_OBJECT, SYNTAX } from '../errors.js';
+import {
+  KEY_IS_EXPORTED,
+  KEY_IS_IMPORTED,
+  NO_SUCH_KEY,
+  OUT_OF_MEMORY,
+  SAME_OBJECT,
+  SYNTAX,
+} from '../errors.js';
 import { key, keysFrom } from '../key-specifications.js';
 import { type CommandOption, lastOperand, type OperandCounts, optionsOf } from '../option-list.js';
 import { type Args, type Command, type CommandContext, rowsOf } from '../spec.js';
@@ -105,6 +112,7 @@ function move(context: CommandContext, args: Args): Reply {
   const target = database(context, args[2]!);
   if (target === db) throw SAME_OBJECT;
   if (target.isImported(key)) throw KEY_IS_IMPORTED;
+  if (target.isExported(key)) throw KEY_IS_EXPORTED;
   if (!db.has(key, now) || target.has(key, now)) return 0;
   moveKey(context, 'move', key, { db: target, key });
   return 1;
@@ -133,6 +141,7 @@ function copy(context: CommandContext, args: Args): Reply {
   }
   if (target === db && from === to) throw SAME_OBJECT;
   if (target !== db && target.isImported(to)) throw KEY_IS_IMPORTED;
+  if (target.isExported(to)) throw KEY_IS_EXPORTED;
   context.feeds?.beforeOverwrite(target, to);
   const value = db.lookup(from, now);
   if (value === undefined || (!replace && target.has(to, now))) return 0;

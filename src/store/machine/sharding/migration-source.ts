@@ -13,6 +13,9 @@ export function startMigration(state: SlotState, shard: string, text: string): R
   const slots = parseSlots(text) ?? [];
   if (state.leaving !== null)
     return refusal('this group is moving slots already: see GROUPS MOVES');
+  if (state.keyspace.databases.some(({ exportedPrefixes }) => exportedPrefixes.length > 0)) {
+    return refusal('this shard has exported keys: release or delete them with helios-cli export');
+  }
   if (!map.shards.has(shard)) return refusal('there is no such group');
   const foreign = slots.find((slot) => !state.owns(slot));
   if (foreign !== undefined)

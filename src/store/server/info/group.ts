@@ -15,6 +15,7 @@ import type { GroupStatus, Latencies, MembershipStatus } from '../../replica/gro
 import type { ReplicaStatus, Server } from '../server.js';
 import { type ConnectedClient, hostFor } from '../topology/client-port.js';
 import type { InfoField } from './format.js';
+import { readOnlyPartFields } from './read-only-parts.js';
 
 /**
  * Presents the leader as a master, and other members and Redis replicas as its replicas. While
@@ -273,6 +274,7 @@ export function persistenceFields(server: Server): InfoField[] {
     ['aof_fsync', disk.fsync],
     ['helios_flushed_at', Array.from(flushedAt, ([db, time]) => `db${db}=${time}`).join(',')],
     ['helios_flushed_lists', [...flushedLists.values()].join(',')],
+    ...readOnlyPartFields(server),
     ['helios_disk_full', health.full ? 1 : 0],
     ['helios_disk_low', server.group.isDiskLow ? 1 : 0],
     ['helios_disk_stalled', health.stalled ? 1 : 0],

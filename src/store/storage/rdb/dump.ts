@@ -61,6 +61,16 @@ export function dumpValue(value: Value, withIdempotency = true): string | null {
   return body.latin1Slice() + footerOf(body, version);
 }
 
+/** Whether Redis 7.0 and every later Redis and Valkey can restore a result of `dumpValue`. */
+export function isPortableDump(payload: Buffer): boolean {
+  return payload.readUInt16LE(payload.length - FOOTER_BYTES) === RDB_VERSION;
+}
+
+/** Whether two payloads have the same bytes, apart from their versions and checksums. */
+export function haveSameBody(a: Buffer, b: Buffer): boolean {
+  return a.compare(b, 0, b.length - FOOTER_BYTES, 0, a.length - FOOTER_BYTES) === 0;
+}
+
 export interface RestoreValueOptions {
   readonly limits: Readonly<PackingLimits>;
   /** Unix ms. Hash fields that have expired by then are skipped. */

@@ -48,10 +48,10 @@ it('a node reports every listed field', () => {
   expect(INFO_NAMES.filter((name) => !info.has(name))).toEqual([]);
 });
 
-it('a node reports the numbered fields, except those that need data or a script', () => {
+it('a node reports the numbered fields, except those that need data, an import or a script', () => {
   const info = fullInfo();
   const empty = INFO_LISTS.filter((name) => listIn(info, name).length === 0);
-  expect(empty).toEqual(['db', 'suspended_script']);
+  expect(empty).toEqual(['db', 'readonly_part', 'suspended_script']);
 });
 
 it('a numbered field is not confused with a field that begins like it', () => {

@@ -207,8 +207,9 @@ function refusalOf(session: Session, entry: CommandEntry | null): ErrorReply | n
   if (entry.level > machine.level) return group.refusal() ?? levelTooLow(entry, machine.level);
   if (quarantine !== null && entry.usesData) return quarantine;
   if (entries.outOfMemory && deniedWithoutMemory(session, entry)) return OUT_OF_MEMORY;
-  const imported = machine.imports.status === null ? null : refusalForImport(session, entry);
-  if (imported !== null) return imported;
+  const isTransferring = machine.imports.status !== null || machine.exports.parts.length > 0;
+  const readOnly = isTransferring ? refusalForReadOnlyKeys(session, entry) : null;
+  if (readOnly !== null) return readOnly;
   const noSpace = refusalForDiskSpace(group, session.db, session.multi.transaction, entry, request);
   if (noSpace !== null) return noSpace;
   if (!entry.whileSubscribed && session.replyMode.protocol === 2 && session.subscribed) {
@@ -230,7 +231,7 @@ function denialOf(session: Session, { row }: CommandEntry): ErrorReply | null {
 }
 
 /** Refuses a write that would be queued or wait. `apply` decides on the others, and on EXEC. */
-function refusalForImport(session: Session, entry: CommandEntry): ErrorReply | null {
+function refusalForReadOnlyKeys(session: Session, entry: CommandEntry): ErrorReply | null {
   const { transaction } = session.multi;
   if (transaction === null && entry.waits === null) return null;
   const { imports, keyspace } = session.server.group.machine;

@@ -120,6 +120,7 @@ function blockerOf(
   if (source.report === null) return unavailableReason(source);
   if (target.report === null) return unavailableReason(target);
   if (source.report.isImporting) return `${nameOf(source.id)} is running an import`;
+  if (source.report.isExporting) return `${nameOf(source.id)} has exported keys that are read-only`;
   const { room, hasSharedState, laggingReplicas = [] } = target.report;
   if (!hasSharedState) return `${nameOf(target.id)} has not received the users and functions yet`;
   if (laggingReplicas.length > 0) {

@@ -44,6 +44,7 @@ export interface BalanceReport {
   readonly usage: ShardResources;
   readonly laggingReplicas?: readonly string[];
   readonly isImporting?: boolean;
+  readonly isExporting?: boolean;
 }
 
 export class ShardReporter {
@@ -78,6 +79,7 @@ export class ShardReporter {
       fullTargets: fullTargets.filter(({ at }) => Math.abs(group.now() - at) < FULL_TARGET_MS),
       laggingReplicas: slots.condition.laggingReplicas,
       isImporting: group.machine.imports.status !== null,
+      isExporting: group.machine.exports.parts.length > 0,
       nodes: localNodes(server),
       usage: {
         keys: slots.keyspace.size,
