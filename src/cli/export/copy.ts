@@ -3,7 +3,7 @@
 import { CliError } from '../frame/errors.js';
 import { isSameValue } from '../import/comparison.js';
 import { serverTime } from '../import/info.js';
-import type { DumpedPage } from '../import/key-scan.js';
+import { type DumpedPage, pageBytes } from '../import/key-scan.js';
 import { quoteKey } from '../import/large-values.js';
 import { addLibraries } from '../import/libraries.js';
 import { CLOCK_TOLERANCE_MS, librarySides } from './checks.js';
@@ -46,9 +46,8 @@ async function copyKeys({ shards, destination, part, progress }: ExportJob): Pro
   const hasLimit = (await destination.freeBytes()) < Infinity;
   let copied = 0;
   for await (const page of shards.pages(part)) {
-    const bytes = page.reduce((sum, { key, dump }) => sum + key.length + (dump?.length ?? 0), 0);
     // The check before the copy only had an estimate.
-    if (hasLimit && 2 * bytes > (await destination.freeBytes())) {
+    if (hasLimit && 2 * pageBytes(page) > (await destination.freeBytes())) {
       throw new CliError(`${destination.server.address} is out of memory: raise its maxmemory`);
     }
     await destination.write(page);

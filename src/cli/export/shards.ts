@@ -9,12 +9,13 @@ import { isSamePart, type KeyPart } from '../../store/keyspace/key-part.js';
 import { CliError } from '../frame/errors.js';
 import type { CommandWords, NodeClient } from '../frame/node-client.js';
 import type { CliSession } from '../frame/session.js';
-import { type DumpedPage, dumpPage, keysIn, type Server } from '../import/key-scan.js';
+import { type DumpedPage, dumpPage, keysIn, pageBytes, type Server } from '../import/key-scan.js';
 import { bytesOf, readJson, retrying } from '../import/target.js';
 import { addressOf, listShards } from '../shards/shard-view.js';
 
-/** Keys per SCAN call. Their values are in memory at the same time. */
-const SCAN_COUNT = 250;
+const SCAN_COUNT = 1_000;
+/** The values of a page are in memory at the same time. */
+const PAGE_BYTES = 4 * 2 ** 20;
 
 export class Shard implements Server {
   readonly session: CliSession;
@@ -64,10 +65,21 @@ export class Shards {
     return new Shards(shards.length > 1 ? shards : [new Shard(session, true)]);
   }
 
+  /** The size of each page follows from the values in the one before. */
   async *pages({ db, prefixes }: KeyPart): AsyncGenerator<DumpedPage> {
+    let size = 1;
     for (const shard of this.all) {
       for await (const keys of keysIn(shard, db, prefixes, SCAN_COUNT)) {
-        yield await dumpPage(shard, db, keys, 'PEXPIRETIME');
+        for (let at = 0; at < keys.length;) {
+          const page = await dumpPage(shard, db, keys.slice(at, at + size), 'PEXPIRETIME');
+          at += page.length;
+          size = Math.min(
+            2 * size,
+            SCAN_COUNT,
+            Math.ceil((page.length * PAGE_BYTES) / pageBytes(page)),
+          );
+          yield page;
+        }
       }
     }
   }

@@ -16,6 +16,10 @@ export type DumpedPage = readonly {
   readonly expiry: number | null;
 }[];
 
+export function pageBytes(page: DumpedPage): number {
+  return page.reduce((sum, { key, dump }) => sum + key.length + (dump?.length ?? 0), 0);
+}
+
 /** Selects the database each time, because the connection may be new. Null selects none. */
 export function inDatabase<Result>(
   server: Server,

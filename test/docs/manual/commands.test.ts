@@ -30,7 +30,7 @@ const OWN_CLUSTER_PAGES = [
   ['docs/operate/sharding.md'],
   ['docs/operate/rebalancing.md'],
   ['docs/deploy/cluster.md', 'docs/operate/members.md', 'docs/operate/disaster-recovery.md'],
-  ['docs/migrate/redis.md'],
+  ['docs/migrate/redis.md', 'docs/migrate/leaving.md'],
 ];
 const GRPC_PAGE = 'docs/jobs/grpc.md';
 const PAGES_TESTED_ELSEWHERE: Readonly<Record<string, string>> = {

@@ -48,7 +48,7 @@ export async function roundTrip(rig: Rig, options: DrillOptions, isSlow = false)
   return `${load.commands} commands; copy in ${copyMs} ms, out ${outMs} ms. ${report}`;
 }
 
-/** Follows docs/migrate/redis.md. Returns how long the full synchronization took. */
+/** Follows docs/migrate/leaving.md. Returns how long the full synchronization took. */
 async function migrateOut(
   rig: Rig,
   ports: readonly number[],
