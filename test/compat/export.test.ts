@@ -95,7 +95,8 @@ describe.skipIf(!HAS_REDIS)('helios-cli export', () => {
     expect(done.toSorted()).toEqual(added.toSorted());
     expect(await cli(port, 'export --delete')).toMatch(/^Deleted/);
 
-    const [stayed, resident] = [await stopStayer(), await stopResident()];
+    const stayed = await stopStayer();
+    const resident = await stopResident();
     expect([stayed.failed, resident.failed]).toEqual([{}, {}]);
     expect(await auditNumbers(stayer, 'stays', stayed.sent)).toEqual({ lost: 0, repeated: 0 });
     const lengths = await Promise.all(names.map((name) => sharded.llen(`${name}resident`)));
@@ -113,6 +114,7 @@ describe.skipIf(!HAS_REDIS)('helios-cli export', () => {
     await helios.xadd('large-stream', '*', 'f', large);
     await helios.xgroup('CREATE', 'large-stream', 'group', '0');
     await helios.xreadgroup('GROUP', 'group', 'reader', 'STREAMS', 'large-stream', '>');
+    if (HAS_FIELD_TIMES) await helios.call('HSETEX', 'timed', 'EX', 9_000, 'FIELDS', 1, 'f', 1);
     await helios.set(Buffer.from([0xff, 0]), Buffer.from([0xfe]));
     await eventually('some traffic', () => load.rounds > 20);
     await cli(port, `export --to ${url}/2 --from-db 0`);
@@ -120,7 +122,8 @@ describe.skipIf(!HAS_REDIS)('helios-cli export', () => {
     const copy = rig.client(redis.port);
     await expect
       .poll(async () => {
-        const [here, there] = [await databaseContents(helios, 0), await databaseContents(copy, 2)];
+        const here = await databaseContents(helios, 0);
+        const there = await databaseContents(copy, 2);
         return [...new Set([...here.keys(), ...there.keys()])].filter(
           (key) => here.get(key) !== there.get(key),
         );

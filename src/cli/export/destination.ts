@@ -14,7 +14,7 @@ import { bytesOf } from '../import/target.js';
 const SCAN_COUNT = 1_000;
 const REPLICA_WAIT_MS = 30_000;
 
-export class Destination {
+export class ExportDestination {
   readonly name: string;
   readonly server: Source;
   /** With the number that the database has on this server. */
@@ -28,10 +28,10 @@ export class Destination {
     this.#primaries = primaries;
   }
 
-  static async connect(located: LocatedServer, part: KeyPart): Promise<Destination> {
+  static async connect(located: LocatedServer, part: KeyPart): Promise<ExportDestination> {
     const { at, access, sentinels, name } = located;
     const primaries = await Primaries.discover(at, access, sentinels);
-    if (!primaries.isCluster) return new Destination(name, primaries, part);
+    if (!primaries.isCluster) return new ExportDestination(name, primaries, part);
     throw new CliError(`${name} is a Redis Cluster: an export needs a standalone server`);
   }
 

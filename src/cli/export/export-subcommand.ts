@@ -7,7 +7,7 @@ import { type Answer, type Subcommand, usageError } from '../frame/subcommand.js
 import { collect, readDatabase } from '../import/import-subcommand.js';
 import { checkAnswer } from '../import/report.js';
 import type { SentinelOptions } from '../import/server-url.js';
-import type { Shards } from './shards.js';
+import type { ExportShards } from './shards.js';
 
 interface ExportOptions extends SentinelOptions {
   readonly to?: string;
@@ -52,8 +52,8 @@ export const EXPORT_SUBCOMMAND: Subcommand = {
     const options: ExportOptions = given;
     const problem = usageProblem(options);
     if (problem !== null) return usageError(session, problem);
-    const { Shards } = await import('./shards.js');
-    const shards = await Shards.discover(session);
+    const { ExportShards } = await import('./shards.js');
+    const shards = await ExportShards.discover(session);
     try {
       const endsExport = options.release || options.delete;
       return await (endsExport ? endExport(shards, options) : migrate(session, shards, options));
@@ -85,7 +85,7 @@ function partOf(options: ExportOptions): KeyPart {
   return { db: namedDatabase(options) ?? 0, prefixes };
 }
 
-async function endExport(shards: Shards, options: ExportOptions): Promise<Answer> {
+async function endExport(shards: ExportShards, options: ExportOptions): Promise<Answer> {
   const isNamed = options.prefix !== undefined || namedDatabase(options) !== undefined;
   const part = await shards.findExport(isNamed ? partOf(options) : null);
   await (options.delete ? shards.delete(part) : shards.release(part));
@@ -97,14 +97,14 @@ async function endExport(shards: Shards, options: ExportOptions): Promise<Answer
 
 async function migrate(
   session: CliSession,
-  shards: Shards,
+  shards: ExportShards,
   options: ExportOptions,
 ): Promise<Answer> {
   const { Part } = await import('../import/part.js');
   const { locateServer } = await import('../import/server-url.js');
   const { checkExport } = await import('./checks.js');
   const { copyPart } = await import('./copy.js');
-  const { Destination } = await import('./destination.js');
+  const { ExportDestination } = await import('./destination.js');
   const server = await locateServer(session, '--to', options.to!, options);
   const { db, prefixes: given } = partOf(options);
   const { targetDb, prefixes } = new Part(
@@ -112,7 +112,7 @@ async function migrate(
     /[^/]\/\d+\s*$/.test(options.to!) ? server.db : db,
     given,
   );
-  const destination = await Destination.connect(server, { db: targetDb, prefixes });
+  const destination = await ExportDestination.connect(server, { db: targetDb, prefixes });
   try {
     const job = {
       shards,

@@ -1,12 +1,12 @@
 // What the steps of one export share.
 
 import type { KeyPart } from '../../store/keyspace/key-part.js';
-import type { Destination } from './destination.js';
-import type { Shards } from './shards.js';
+import type { ExportDestination } from './destination.js';
+import type { ExportShards } from './shards.js';
 
 export interface ExportJob {
-  readonly shards: Shards;
-  readonly destination: Destination;
+  readonly shards: ExportShards;
+  readonly destination: ExportDestination;
   /** With the number that the database has in Helios. */
   readonly part: KeyPart;
   /** False if database 0 is only the default. */

@@ -9,7 +9,13 @@ import { isSamePart, type KeyPart } from '../../store/keyspace/key-part.js';
 import { CliError } from '../frame/errors.js';
 import type { CommandWords, NodeClient } from '../frame/node-client.js';
 import type { CliSession } from '../frame/session.js';
-import { type DumpedPage, dumpPage, keysIn, pageBytes, type Server } from '../import/key-scan.js';
+import {
+  type DumpedPage,
+  dumpPage,
+  type KeyServer,
+  keysIn,
+  pageBytes,
+} from '../import/key-scan.js';
 import { bytesOf, readJson, retrying } from '../import/target.js';
 import { addressOf, listShards } from '../shards/shard-view.js';
 
@@ -17,7 +23,7 @@ const SCAN_COUNT = 1_000;
 /** The values of a page are in memory at the same time. */
 const PAGE_BYTES = 4 * 2 ** 20;
 
-export class Shard implements Server {
+export class Shard implements KeyServer {
   readonly session: CliSession;
   readonly hasSlots: boolean;
   /** Set once the part is read-only. */
@@ -49,7 +55,7 @@ export class Shard implements Server {
   }
 }
 
-export class Shards {
+export class ExportShards {
   readonly all: readonly [Shard, ...Shard[]];
   readonly #exportId = randomUUID();
 
@@ -57,12 +63,12 @@ export class Shards {
     this.all = all as [Shard];
   }
 
-  static async discover(session: CliSession): Promise<Shards> {
+  static async discover(session: CliSession): Promise<ExportShards> {
     const views = await listShards(session);
     const shards = views.map(
       ({ members, slots }) => new Shard(session.at(members.map(addressOf)), slots.length > 0),
     );
-    return new Shards(shards.length > 1 ? shards : [new Shard(session, true)]);
+    return new ExportShards(shards.length > 1 ? shards : [new Shard(session, true)]);
   }
 
   /** The size of each page follows from the values in the one before. */

@@ -3,7 +3,7 @@
 import { escapeGlob } from '../../base/text/glob.js';
 import type { CommandWords, NodeClient } from '../frame/node-client.js';
 
-export interface Server {
+export interface KeyServer {
   /** Runs `work` again on a new connection if the old one is lost. */
   withClient<Result>(work: (client: NodeClient) => Promise<Result>): Promise<Result>;
 }
@@ -22,7 +22,7 @@ export function pageBytes(page: DumpedPage): number {
 
 /** Selects the database each time, because the connection may be new. Null selects none. */
 export function inDatabase<Result>(
-  server: Server,
+  server: KeyServer,
   db: number | null,
   work: (client: NodeClient) => Promise<Result>,
 ): Promise<Result> {
@@ -33,7 +33,7 @@ export function inDatabase<Result>(
 }
 
 export function keysIn(
-  server: Server,
+  server: KeyServer,
   db: number | null,
   prefixes: readonly string[],
   count: number,
@@ -45,7 +45,7 @@ export function keysIn(
 
 /** `expiryCommand` decides whether the expiries are durations or points in time. */
 export async function dumpPage(
-  server: Server,
+  server: KeyServer,
   db: number | null,
   keys: readonly Buffer[],
   expiryCommand: 'PTTL' | 'PEXPIRETIME',

@@ -3,7 +3,7 @@
 
 import { parseInfo } from '../../base/protocol/info-reply.js';
 import { CliError } from '../frame/errors.js';
-import type { Server } from './key-scan.js';
+import type { KeyServer } from './key-scan.js';
 import type { Source } from './source.js';
 
 interface Library {
@@ -14,7 +14,7 @@ interface Library {
 }
 
 export interface LibrarySides {
-  readonly primaries: { readonly sources: readonly Server[] };
+  readonly primaries: { readonly sources: readonly KeyServer[] };
   readonly target: Pick<Source, 'ask' | 'withClient'>;
 }
 

@@ -92,6 +92,14 @@ it('deletes only the part, and only after its latest export has finished', () =>
   expect(store.run(BEGIN)).toMatch(/release or delete it/);
 });
 
+it('is refused to a user who may not write every key', () => {
+  const store = new Store(EXPORT_LEVEL, BEGIN, 'EXPORT FINISH e');
+  store.write('ACL', 'SETUSER', 'default', 'resetkeys', '~page');
+  for (const line of [BEGIN, 'EXPORT PURGE e 0', 'EXPORT END e']) {
+    expect((store.write(...line.split(' ')) as ErrorReply).text).toMatch(/^NOPERM EXPORT/);
+  }
+});
+
 it('waits for a popped element that may return to the part', () => {
   const store = new Store(EXPORT_LEVEL, 'RPUSH jobs:1 a');
   const { keptPops, keyspace } = store.machine;

@@ -56,12 +56,12 @@ describe('IMPORT by a restricted user', () => {
     expect(reply).toMatch(/^NOPERM IMPORT/);
   });
 
-  it('is the only keyless write command besides those that Redis has', () => {
+  it('is, with EXPORT, the only keyless write command besides those that Redis has', () => {
     const names = allCommands
       .inCategory('write')
       .filter(({ keys }) => keys.length === 0)
       .map(({ name }) => name.split('|')[0]);
-    expect([...new Set(names)].sort().join(' ')).toBe('flushall flushdb function import swapdb');
+    expect([...new Set(names)].sort().join(' ')).toBe('export flushall flushdb function import swapdb');
   });
 });
 

@@ -70,6 +70,7 @@ class FuzzedMachine extends LoneMachine {
   }
 
   fill(): void {
+    for (const { id } of this.machine.exports.parts) this.writeOwn(0, 'export', 'end', id);
     for (const call of SETUP_CALLS) this.writeOwn(0, ...call);
   }
 

@@ -51,6 +51,7 @@ export const COMMANDS = `
   import begin i s; import apply i 0 1 0 3 2 incr a; import follow i r 9; import end i 9
   import cancel; import apply i 9 10 3 3 1 ping
   import part i s 0 a stream:9; import part i s 0 h; import purge i 0
+  export begin e t 0 h; export begin e t 1; export finish e; export purge e 0; export end e
   config set busy-reply-threshold 1; config set busy-reply-threshold 2
   get K; getrange K N N; bitcount K; bitpos K 1; dump A; ttl A; dbsize; randomkey; keys *; scan 0
   object encoding A; object refcount K; object idletime A; memory usage A; lrange L N N; lindex L N
