@@ -5,7 +5,7 @@ import { Cluster, type Redis } from 'ioredis';
 import { afterEach, describe, expect, it } from 'vitest';
 import { Cluster as HeliosCluster } from '../harness/cluster.js';
 import { databaseContents } from '../harness/database-contents.js';
-import { HAS_FIELD_TIMES, HAS_REDIS } from '../harness/redis-server.js';
+import { HAS_FIELD_TIMES, HAS_REDIS, IS_VALKEY, isRedisAtLeast } from '../harness/redis-server.js';
 import { ask } from '../harness/resp-client.js';
 import { FUZZ_SEED } from '../harness/scale.js';
 import { appendNumber, auditNumbers, writeSteadily } from '../harness/steady-writer.js';
@@ -146,7 +146,8 @@ describe.skipIf(!HAS_REDIS)('helios-cli export', () => {
     expect(output).toMatch(/problem: database 5 has the key "app:elsewhere"/);
     expect(output).toMatch(/problem: an import has fenced the server.*min-replicas-to-write 0/);
     expect(output).toMatch(/problem: .* has 1 key, such as "app:stale"/);
-    expect(output).toMatch(/problem: .* cannot hold idempotent IDs.*"app:events"/);
+    const hasIdempotency = !IS_VALKEY && isRedisAtLeast('8.6');
+    expect(/cannot hold idempotent IDs.*"app:events"/.test(output)).toBe(!hasIdempotency);
     expect(output).toMatch(/problem: there are 3 keys .* raise maxmemory/);
     expect(output).toMatch(/warning: no key begins with "typo\*"/);
     expect(/cannot hold hash fields.*"app:session"/.test(output)).toBe(!HAS_FIELD_TIMES);

@@ -28,7 +28,7 @@ const KEY_OVERHEAD_BYTES = 50;
 /** Values that only newer servers hold, and a command that comes with each. */
 const FEATURES = {
   hash: { command: 'HPEXPIREAT', what: 'hash fields that expire', needs: 'Redis 7.4 or Valkey 9' },
-  stream: { command: 'XCFGSET', what: 'idempotent IDs in streams', needs: 'Redis 8.6' },
+  stream: { command: 'XIDMPRECORD', what: 'idempotent IDs in streams', needs: 'Redis 8.6.2' },
 } as const;
 
 class KeySample {
@@ -52,7 +52,7 @@ export async function checkExport(job: ExportJob): Promise<CheckReport> {
   const { shards, destination, part } = job;
   const report = new CheckReport();
   await report.attempt(() => shards.check(part));
-  // The other checks need EXPORT too, which a cluster lacks during a rolling upgrade.
+  // The other checks need EXPORT too.
   if (report.hasProblems) return report;
   for (const { session } of job.isRepeated ? [] : shards.all) {
     await report.attempt(() => refuseRepetition(session, 'export', destination.name, part));

@@ -2,6 +2,7 @@
 // step here can be interrupted between two shards, and repeated.
 
 import { randomUUID } from 'node:crypto';
+import { isUnsupported } from '../../base/protocol/error-replies.js';
 import { SLOTS } from '../../base/protocol/key-slot.js';
 import { partOptions } from '../../diagnostics/read-only-findings.js';
 import type { ExportedPart } from '../../store/commands/spec.js';
@@ -92,8 +93,12 @@ export class ExportShards {
 
   /** Rejects if a shard would refuse `begin`. */
   async check({ db, prefixes }: KeyPart): Promise<void> {
-    for (const shard of this.all)
-      await shard.ask(['EXPORT', 'CHECK', db, ...prefixes.map(bytesOf)]);
+    for (const shard of this.all) {
+      await shard.ask(['EXPORT', 'CHECK', db, ...prefixes.map(bytesOf)]).catch((error: unknown) => {
+        if (!isUnsupported(error)) throw error;
+        throw new CliError('an export needs a finalized upgrade to 0.14.0 or newer on every shard');
+      });
+    }
   }
 
   /** Makes the part read-only. A shard gives away no slot from then on. */

@@ -171,9 +171,11 @@ function* hashCommands(key: string, hash: HashValue): Generator<Args> {
 function* streamCommands(key: string, stream: StreamValue): Generator<Args> {
   yield ['RESTORE', key, '0', dumpValue(copyWithoutEntries(stream))!];
   for (const { id, items } of stream) {
+    yield ['XADD', key, formatId(id), ...items];
+    // Redis accepts the option IDMP only with a generated ID.
     const record = stream.idempotency?.recordOf(id);
-    const option = record === undefined ? [] : ['IDMP', record.producer, record.name];
-    yield ['XADD', key, ...option, formatId(id), ...items];
+    if (record !== undefined)
+      yield ['XIDMPRECORD', key, record.producer, record.name, formatId(id)];
   }
   const added = ['ENTRIESADDED', String(stream.added)];
   const deleted = ['MAXDELETEDID', formatId(stream.maxDeletedId)];
@@ -209,7 +211,7 @@ function copyWithoutEntries(stream: StreamValue): StreamValue {
   return empty;
 }
 
-/** Keeps the limits, and the idempotent IDs of deleted entries. XADD adds and counts the others. */
+/** Keeps the limits, and the idempotent IDs of deleted entries. XIDMPRECORD adds and counts the others. */
 function idempotencyWithoutEntries(stream: StreamValue): Idempotency | null {
   const { idempotency } = stream;
   if (idempotency === null) return null;
