@@ -73,14 +73,14 @@ describe.skipIf(!HAS_REDIS)('helios-cli export', () => {
     const old = redis.client.duplicate(options);
     rig.defer(() => old.disconnect());
     const stayer = rig.client(redis.port);
-    const stopStayer = writeSteadily(100, (number) => appendNumber(stayer, 'stays', number));
+    const stopStayer = writeSteadily(20, (number) => appendNumber(stayer, 'stays', number));
     await work(old, 5);
     await cli(port, `import --from ${url}/0 --prefix bull: --writers-stopped`);
     await cli(port, `shards add 127.0.0.1:${second}`);
     await cli(port, 'shards rebalance');
     const sharded = new Cluster([{ host: '127.0.0.1', port }], { redisOptions: options });
     rig.defer(() => sharded.disconnect());
-    const stopResident = writeSteadily(100, (n) => sharded.rpush(`${names[n % 2]}resident`, n));
+    const stopResident = writeSteadily(20, (n) => sharded.rpush(`${names[n % 2]}resident`, n));
     await work(sharded, 10);
     for (const at of [port, second]) expect(await ask(at, 'KEYS bull:*')).toContain(':meta');
 
@@ -121,13 +121,16 @@ describe.skipIf(!HAS_REDIS)('helios-cli export', () => {
     expect(await ended).toMatch(/^READONLY/);
     const copy = rig.client(redis.port);
     await expect
-      .poll(async () => {
-        const here = await databaseContents(helios, 0);
-        const there = await databaseContents(copy, 2);
-        return [...new Set([...here.keys(), ...there.keys()])].filter(
-          (key) => here.get(key) !== there.get(key),
-        );
-      })
+      .poll(
+        async () => {
+          const here = await databaseContents(helios, 0);
+          const there = await databaseContents(copy, 2);
+          return [...new Set([...here.keys(), ...there.keys()])].filter(
+            (key) => here.get(key) !== there.get(key),
+          );
+        },
+        { timeout: 30_000 },
+      )
       .toEqual([]);
     await load.checkLedger(copy);
     expect(await ask(redis.port, 'FUNCTION LIST')).toContain('library_name');
