@@ -11,7 +11,7 @@ import type { ReplyTree } from './resp-tree.js';
 
 /** Commands that this redis-server does not list. It treats all of DEBUG as one command. */
 const isUnknownToRedis = ({ name, since }: Command) =>
-  /^(?:debug\||import\||feed\||cl.throttle$)/.test(name) ||
+  /^(?:debug\||import\||export\||feed\||cl.throttle$)/.test(name) ||
   !isRedisAtLeast(since.split('.', 2).join('.'));
 /** Commands whose properties changed in Redis 7.2. */
 const CHANGED_IN_7_2 = [

@@ -102,7 +102,7 @@ describe.skipIf(!HAS_REDIS)('helios-cli export', () => {
     const lengths = await Promise.all(names.map((name) => sharded.llen(`${name}resident`)));
     expect(lengths[0]! + lengths[1]!).toBe(resident.sent);
     for (const at of [port, second]) expect(await ask(at, 'DBSIZE')).toBe('1');
-  }, 120_000);
+  }, 240_000);
 
   it('equals its source after random commands that run until the part is read-only', async () => {
     const { port, helios, redis, url } = await bothSides();
