@@ -61,7 +61,9 @@ describe('IMPORT by a restricted user', () => {
       .inCategory('write')
       .filter(({ keys }) => keys.length === 0)
       .map(({ name }) => name.split('|')[0]);
-    expect([...new Set(names)].sort().join(' ')).toBe('export flushall flushdb function import swapdb');
+    expect([...new Set(names)].sort().join(' ')).toBe(
+      'export flushall flushdb function import swapdb',
+    );
   });
 });
 
