@@ -28,7 +28,7 @@ const GROUP_TITLES: Readonly<Record<CommandGroup, string>> = {
 
 /** Commands that only Helios's own programs send. */
 const INTERNAL =
-  /^(?:backup\||import\||groups\|(?:balancer|encrypt|fate|forward|hello|inspect|join|log|news|piece|prove|secret|starttls|tell)$)/;
+  /^(?:backup\||import\||export\||groups\|(?:balancer|encrypt|fate|forward|hello|inspect|join|log|news|piece|prove|secret|starttls|tell)$)/;
 
 /**
  * Missing commands of Redis 8.8. They are not in `absentCommands`, because that list decides which
