@@ -33,6 +33,7 @@ export interface DeployOptions {
   readonly deletesBackups: boolean;
   readonly skipsBackups: boolean;
   readonly allowsLowMaxmemory: boolean;
+  readonly allowsCrossSlot: boolean;
   readonly allowsEmpty: boolean;
   readonly restore: ClusterRestoreOptions | null;
   /** How long a node may take to load its data, and to catch up. */

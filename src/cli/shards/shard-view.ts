@@ -28,7 +28,11 @@ export interface CrossSlotUsage {
   readonly count: number;
   /** The keys of one sample call. */
   readonly keys: readonly string[];
+  /** The age of the most recent call. Infinity if only members of 0.13.0 have seen it. */
+  readonly secondsAgo: number;
 }
+
+type CrossingRow = readonly [name: string, count: number, key: string, key: string, age?: number];
 
 export interface ShardUsage {
   readonly keys: number;
@@ -114,10 +118,14 @@ export class ShardClients {
     for (const { resp = '' } of recordsOf(await this.#session.ask(['RAFT.LISTPEERS']))) {
       const client = await this.#clientAt(resp).catch(() => null);
       const seen = (await client?.ask(['GROUPS', 'CROSSSLOT']).catch(() => [])) ?? [];
-      for (const [name, count, ...keys] of seen as readonly (readonly unknown[])[]) {
-        const before = found.get(String(name))?.count ?? 0;
-        const total = before + Number(count);
-        found.set(String(name), { name: String(name), count: total, keys: keys.map(String) });
+      for (const [name, count, first, second, age = Infinity] of seen as readonly CrossingRow[]) {
+        const before = found.get(name);
+        found.set(name, {
+          name,
+          count: count + (before?.count ?? 0),
+          keys: [first, second],
+          secondsAgo: Math.min(age, before?.secondsAgo ?? Infinity),
+        });
       }
     }
     return [...found.values()].sort((a, b) => b.count - a.count);

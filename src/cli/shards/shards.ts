@@ -18,6 +18,7 @@ import type { CliSession } from '../frame/session.js';
 import { type Answer, STATUS, type Subcommand } from '../frame/subcommand.js';
 import { table } from '../frame/table.js';
 import { wordListParser } from '../frame/values.js';
+import { ALLOW_CROSS_SLOT, crossingTable, refuseRecentCrossings } from './cross-slot.js';
 import {
   controlRebalancer,
   isRebalancing,
@@ -61,7 +62,10 @@ export const SHARD_SUBCOMMANDS: readonly Subcommand[] = [
     '<addr>',
     'add an empty cluster as a shard, given one member (host:port)',
     runAdd,
-    [{ flags: '--force', help: 'ignore lagging read replicas, or take back a recovered shard' }],
+    [
+      { flags: '--force', help: 'ignore lagging read replicas, or take back a recovered shard' },
+      ALLOW_CROSS_SLOT,
+    ],
   ),
   subcommand('rebalance', '', 'migrate slots until the shards are balanced', rebalance, [
     {
@@ -164,16 +168,10 @@ async function listUnsharded(session: CliSession, clients: ShardClients): Promis
   const crossings = await clients.crossings();
   const data = [{ slots: `0-${SLOTS - 1}`, crossings }];
   if (crossings.length === 0) return { lines, data };
-  const heading = ['COMMAND', ' COUNT', 'KEYS'];
-  const rows = crossings.map(({ name, count, keys }) => [
-    name,
-    countText(count),
-    keys.map((key) => JSON.stringify(key)).join(' '),
-  ]);
   const why =
     'These commands have used keys in different slots since the nodes started. A sharded ' +
     'cluster rejects them (CROSSSLOT):';
-  return { lines: [...lines, '', why, ...table(heading, rows)], data };
+  return { lines: [...lines, '', why, ...crossingTable(crossings)], data };
 }
 
 /** Returns UnreachableError as a value, so that the caller can continue with the other shards. */
@@ -197,6 +195,7 @@ function migrationText({ state, to, from, count }: MigrationStatus): string {
 
 async function runAdd({ session, all, args, given }: ShardContext): Promise<Answer> {
   const [address = ''] = args;
+  if (given.allowCrossSlot !== true) await refuseRecentCrossings(session);
   const id = await addShard(session, address, given.force === true);
   if (all.some((shard) => shard.id === id && shard.slots.length > 0)) {
     return { lines: [`Shard ${shortId(id)} is now at ${address}.`], data: { id } };

@@ -3,6 +3,7 @@
 import { basename } from 'node:path';
 import { type Flags, type Subcommand, usageError } from '../../cli/frame/subcommand.js';
 import { parseDurationMs } from '../../cli/frame/values.js';
+import { ALLOW_CROSS_SLOT } from '../../cli/shards/cross-slot.js';
 import { clusterRestoreOf, DEPLOY_RESTORE_OPTIONS, restoreConflictIn } from './deploy-restore.js';
 import { DIRECTORY_OPTION, directoryOf } from './init.js';
 
@@ -45,6 +46,7 @@ export const DEPLOY_SUBCOMMAND: Subcommand = {
       read: parseDurationMs,
     },
     { flags: '--allow-low-maxmemory', help: 'apply a maxmemory that is below the data' },
+    ALLOW_CROSS_SLOT,
     { flags: '--skip-backup', help: 'neither take nor check backups' },
   ],
   isOffline: true,
@@ -66,6 +68,7 @@ export const DEPLOY_SUBCOMMAND: Subcommand = {
       deletesBackups: given.deleteBackups === true,
       skipsBackups: given.skipBackup === true,
       allowsLowMaxmemory: given.allowLowMaxmemory === true,
+      allowsCrossSlot: given.allowCrossSlot === true,
       allowsEmpty: given.allowEmpty === true,
       restore: clusterRestoreOf(given),
       timeoutMs: Number(given.timeout ?? DEFAULT_TIMEOUT_MS),

@@ -4,6 +4,7 @@ import { reasonOf } from '../../base/errors.js';
 import { SLOTS } from '../../base/protocol/key-slot.js';
 import { CliError } from '../../cli/frame/errors.js';
 import type { CliSession } from '../../cli/frame/session.js';
+import { refuseRecentCrossings } from '../../cli/shards/cross-slot.js';
 import { controlRebalancer } from '../../cli/shards/rebalancer.js';
 import { shardLogin, statusOf } from '../../cli/shards/shard-sync.js';
 import { askAboutShards } from '../../cli/shards/shard-view.js';
@@ -57,16 +58,25 @@ export class ShardLinks {
     );
   }
 
+  /** Comes before the rollout, because a restart clears a node's record of cross-slot calls. */
+  async refuseCrossSlotClients(): Promise<void> {
+    if (this.#shards.length < 2 || this.#run.options.allowsCrossSlot) return;
+    const active: (ServingMember | null)[] = [];
+    for (const shard of this.#shards) {
+      const member = await shard.servingMember();
+      if (member === null || !(await this.#isRemoved(member))) active.push(member);
+    }
+    const [base, ...others] = active;
+    if (base && others.length > 0) await this.#run.cluster.use(base.folder, refuseRecentCrossings);
+  }
+
   /** Returns the shards that it has added. The cluster then rebalances in the background. */
   async addNewShards(): Promise<DeployedShard[]> {
     if (this.#shards.length < 2) return [];
     const { say, warn } = this.#run;
     const active: ServingShard[] = [];
     for (const each of await this.#serving()) {
-      const [status] = await this.#at(each, (session) =>
-        statusOf(session.ask(['GROUPS', 'STATUS'])),
-      );
-      if (status?.removed === undefined) active.push(each);
+      if (!(await this.#isRemoved(each.member))) active.push(each);
       else warn(`${each.shard.name} was removed. Remove its nodes with "helios-cli init remove"`);
     }
     const [base, ...others] = active;
@@ -128,6 +138,13 @@ export class ShardLinks {
       if (refusal === '') break;
     }
     return refusal;
+  }
+
+  async #isRemoved({ folder }: ServingMember): Promise<boolean> {
+    const [status] = await this.#run.cluster.use(folder, (session) =>
+      statusOf(session.ask(['GROUPS', 'STATUS'])),
+    );
+    return status?.removed !== undefined;
   }
 
   /** Null if the cluster is unsharded. */

@@ -77,6 +77,7 @@ export class DeployTopology {
     await this.#restore?.refuseUnstoppableNodes();
     if (this.#isWholeRun && !this.#restore?.shards.length) {
       for (const shard of this.#leavingShards) await this.#links.refuseActive(shard);
+      await this.#links.refuseCrossSlotClients();
     }
     this.#mayChange = !run.options.isDryRun;
     if (!run.options.isDryRun) return;

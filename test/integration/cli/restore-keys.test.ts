@@ -303,7 +303,7 @@ it('restores a sharded cluster whose slots and shards have changed since', async
   for (const each of [node, a, b]) await backUp(each);
   await call(a, ['MSET', moving, '1', staying, '1']);
   const unsharded = await markTime();
-  await jsonAt(a, 'shards', 'add', addressOf(b));
+  await jsonAt(a, 'shards', 'add', addressOf(b), '--allow-cross-slot');
   await jsonAt(a, 'shards', 'move', '0-99', addressOf(b));
   await call(b, ['SET', moving, '2']);
   await call(a, ['SET', staying, '2']);

@@ -41,7 +41,11 @@ it('adds a shard and rebalances', async () => {
   const { out: alone } = await at(first, 'shards');
   expect(alone).toMatch(/^The cluster is not sharded\..*CROSSSLOT.*\nmset +1 +"key:0" "key:1"$/s);
   expect((await at(second, 'shards')).out).toBe('The cluster is not sharded.');
-  const { out: added } = await at(first, 'shards', 'add', `127.0.0.1:${second.port}`);
+  const add = ['shards', 'add', `127.0.0.1:${second.port}`];
+  const refused = await at(first, ...add, '--force');
+  expect(refused.error).toMatch(/last hour.*mset +1 +"key:0" "key:1".*--allow-cross-slot$/s);
+  expect(refused.code).toBe(1);
+  const { out: added } = await at(first, ...add, '--allow-cross-slot');
   expect(added).toMatch(
     /^Shard [\da-f]{8} was added\. It has no slots yet: run "shards rebalance"/,
   );
@@ -128,9 +132,10 @@ it('reports an unknown shard and an invalid slot range', async () => {
 
 it('lists shards and ends their migrations while one shard is down', async () => {
   const address = `127.0.0.1:${second.port}`;
-  const itself = await at(first, 'shards', 'add', `127.0.0.1:${first.port}`);
+  const add = (shard: string) => at(first, 'shards', 'add', shard, '--allow-cross-slot');
+  const itself = await add(`127.0.0.1:${first.port}`);
   expect(itself.error).toMatch(/^helios-cli: 127\.0\.0\.1:\d+: that node belongs to this shard/);
-  expect(await at(first, 'shards', 'add', address)).toMatchObject({ code: 0, error: '' });
+  expect(await add(address)).toMatchObject({ code: 0, error: '' });
   const [, { id }] = (await listShards()) as [ShardSummary, ShardSummary];
   await second.kill();
   expect(await ask(first.port, `GROUPS MOVE 0-9 ${id}`)).toMatch(/^\d+$/);

@@ -108,7 +108,7 @@ it('adding a shard needs --force while a read replica lags, and that replica can
   first.heal();
   await first.answers(2, 'MSET old precious kept here', 'OK');
   first.partition();
-  const add = `shards add ${addressOf(second)}`;
+  const add = `shards add ${addressOf(second)} --allow-cross-slot`;
   expect((await run(first, 1, add)).error).toContain('behind (node-2)');
   expect(await first.ask(1, 'GROUPS LIST')).toBe('');
   expect((await run(first, 1, `${add} --force`)).code).toBe(0);

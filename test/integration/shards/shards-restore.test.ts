@@ -28,7 +28,7 @@ beforeEach(async () => {
   nodes = new ShardNodes();
   [first, second] = await Promise.all([nodes.start('first'), nodes.start('second')]);
   await ask(first.port, `MSET ${LOW} low ${MIDDLE} middle ${HIGH} high`);
-  await at(first, 'shards', 'add', addressOf(second));
+  await at(first, 'shards', 'add', addressOf(second), '--allow-cross-slot');
   await at(first, 'shards', 'rebalance');
   const to = join(nodes.directory, 'backups');
   type BackupReport = { groups: readonly { id: string; backup: string }[] };

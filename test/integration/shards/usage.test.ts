@@ -34,7 +34,7 @@ beforeAll(async () => {
   await ask(first.port, 'ACL SETUSER ann on >pw +@all ~app:*');
   // The tag {a} moves to the second shard, and {b} stays.
   await ask(first.port, `MSET app:{a} far app:{b} near secret:{a} ${'v'.repeat(5000)}`);
-  await jsonAt(first, 'shards', 'add', addressOf(second));
+  await jsonAt(first, 'shards', 'add', addressOf(second), '--allow-cross-slot');
   await jsonAt(first, 'shards', 'rebalance');
   await ask(second.port, `RAFT.ADDPEER ${replica.id} 127.0.0.1:${replica.raftPort} REPLICA`);
   await eventually(

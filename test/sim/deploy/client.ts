@@ -117,6 +117,7 @@ function peersOf(site: ModelSite, node: ModelDaemon): string[] {
 function askShards(site: ModelSite, { id }: ModelCluster, verb: string, args: string[]): unknown {
   const { slots } = site;
   const leaderAt = (shard: string) => `${site.clusters.get(shard)!.leader?.host.address}:6379`;
+  if (verb === 'CROSSSLOT') return site.crossings;
   if (verb === 'STATUS') return `id=${id}`;
   if (verb === 'LIST') {
     const ids = slots.size === 0 ? [] : [...new Set([id, ...slots.keys()])];

@@ -36,6 +36,8 @@ export class ModelSite {
   readonly open = new Set<object>();
   /** Replace the replies to the commands that begin with the key. An error starts with a dash. */
   readonly replies = new Map<string, string>();
+  /** The reply to GROUPS CROSSSLOT. */
+  crossings: readonly (readonly (string | number)[])[] = [];
   readonly restoredMail = { incoming: 0, active: 0, deferred: 0, hold: 0 };
   /** The operator has asked for downtime. */
   mayStop = false;

@@ -43,6 +43,7 @@ const PLAIN: DeployOptions = {
   deletesBackups: false,
   skipsBackups: false,
   allowsLowMaxmemory: false,
+  allowsCrossSlot: false,
   allowsEmpty: false,
   restore: null,
   timeoutMs: 0,

@@ -203,7 +203,8 @@ async function rotateSecret(shards: Shards, args: Args): Promise<Reply> {
 function listCrossSlotCommands(_client: Client, _args: Args, server: Server): Reply {
   const { found } = server.instruments.slotCrossings;
   const all = [...found].sort(([, a], [, b]) => b.count - a.count);
-  return all.map(([name, { count, keys }]) => [name, count, ...keys]);
+  const secondsSince = (at: number): number => Math.floor((server.clock.monotonic() - at) / 1000);
+  return all.map(([name, { count, keys, at }]) => [name, count, ...keys, secondsSince(at)]);
 }
 
 /** `host:port [FORCE] [AUTH [username] password]`. The address is a member of an empty shard. */

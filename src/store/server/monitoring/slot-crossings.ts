@@ -3,21 +3,24 @@
 
 export interface SlotCrossing {
   /** An estimate, because frequent commands are sampled. */
-  count: number;
+  readonly count: number;
   /** Two keys in different slots, from the most recent call. */
-  keys: readonly [string, string];
+  readonly keys: readonly [string, string];
+  /** The time of that call, in monotonic ms. */
+  readonly at: number;
 }
 
-/** Maximum number of distinct commands and scripts recorded. */
+/** Maximum number of distinct commands and scripts recorded. The least recent is dropped. */
 const NAMES_MAX = 100;
 
 export class SlotCrossings {
   /** By the name of the command, with the beginning of a script or its digest. */
   readonly found = new Map<string, SlotCrossing>();
 
-  note(name: string, keys: readonly [string, string], count: number): void {
-    const known = this.found.get(name);
-    if (known !== undefined) Object.assign(known, { keys, count: known.count + count });
-    else if (this.found.size < NAMES_MAX) this.found.set(name, { keys, count });
+  note(name: string, keys: readonly [string, string], calls: number, at: number): void {
+    const count = calls + (this.found.get(name)?.count ?? 0);
+    this.found.delete(name);
+    this.found.set(name, { keys, count, at });
+    if (this.found.size > NAMES_MAX) this.found.delete(this.found.keys().next().value!);
   }
 }

@@ -111,9 +111,24 @@ export function testMembers(): void {
 }
 
 export function testShards(): void {
+  it('adds no shard after a recent cross-slot call, unless it is allowed', async () => {
+    const op = await Operator.deployed(ONE_HOST);
+    op.site.crossings = [['evalsha 1f', 9, 'bull:q:wait', 'bull:q:active', 5]];
+    await op.deploy('', 0, 'Nothing to change');
+    await op.init('add B --shard 2');
+    await op.deploy('--force', 1, 'bull:q:wait', '--allow-cross-slot', 'No service was changed');
+    await op.deploy('--allow-cross-slot', 0, 'adding shard 2');
+    await op.deploy('', 0, 'Nothing to change');
+  });
+
   it('adds, restores and removes a shard', async () => {
     const op = await Operator.deployed(ONE_HOST);
     const { site } = op;
+    // A call of an hour ago, and one that a member of 0.13.0 reports without its age.
+    site.crossings = [
+      ['del', 1, 'a', 'b', 3600],
+      ['evalsha 1f', 9, 'a', 'b'],
+    ];
     const expectAllSlots = () =>
       expect(site.slots).toEqual(
         new Map(site.leaders.map(({ host }) => [host.data!.cluster, 8192])),

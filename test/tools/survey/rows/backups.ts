@@ -80,7 +80,7 @@ const shards = dataSet({
       interface: 'CLI',
       feature: 'shards add, rebalance, drain and remove',
       async call(site, newShardPort) {
-        await site.cli(['shards', 'add', `127.0.0.1:${newShardPort}`]);
+        await site.cli(['shards', 'add', `127.0.0.1:${newShardPort}`, '--allow-cross-slot']);
         await site.cli(['shards', 'rebalance']);
         assert.ok(Number(await ask(newShardPort, 'DBSIZE')) > site.size / 3);
         await site.cli(['shards', 'drain', `127.0.0.1:${newShardPort}`]);

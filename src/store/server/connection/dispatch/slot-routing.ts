@@ -93,6 +93,8 @@ const SCRIPT_PREVIEW_LENGTH = 60;
 
 /** Called for commands with `mayCrossSlots` while the cluster is unsharded. */
 export function recordCrossSlotUse(session: Session, entry: CommandEntry): void {
+  // Our own programs change their keys and calls when the cluster becomes sharded.
+  if (session.metadata.isHeliosProgram) return;
   const isFrequent = ++entry.severalKeys > UNSAMPLED_CALLS;
   if (isFrequent && entry.severalKeys % SAMPLE_EVERY !== 0) return;
   const { crossing } = slotUsageOf(session, entry);
@@ -100,8 +102,9 @@ export function recordCrossSlotUse(session: Session, entry: CommandEntry): void 
   const script = entry.runsScript
     ? ` ${session.decoder.argument(1).slice(0, SCRIPT_PREVIEW_LENGTH).replace(/\s+/g, ' ')}`
     : '';
-  const { slotCrossings } = session.server.instruments;
-  slotCrossings.note(entry.name + script, crossing, isFrequent ? SAMPLE_EVERY : 1);
+  const { instruments, clock } = session.server;
+  const calls = isFrequent ? SAMPLE_EVERY : 1;
+  instruments.slotCrossings.note(entry.name + script, crossing, calls, clock.monotonic());
 }
 
 /**
