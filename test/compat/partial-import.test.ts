@@ -2,7 +2,13 @@
 
 import type { Redis } from 'ioredis';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
-import { HAS_REDIS, HAS_REDIS_7_2, IS_VALKEY, isRedisAtLeast } from '../harness/redis-server.js';
+import {
+  HAS_FIELD_TIMES,
+  HAS_REDIS,
+  HAS_REDIS_7_2,
+  IS_VALKEY,
+  isRedisAtLeast,
+} from '../harness/redis-server.js';
 import { ask, infoAt } from '../harness/resp-client.js';
 import { eventually, sleep } from '../harness/waiting.js';
 import { importStatus, type Outcome, Rig } from '../tools/migration/rig.js';
@@ -10,6 +16,8 @@ import { importStatus, type Outcome, Rig } from '../tools/migration/rig.js';
 const shared = new Rig();
 const rig = new Rig();
 let port: number;
+/** Half of the time for which the cutover watches the source. */
+const QUIET_HALF_MS = 1000;
 
 /** Appends consecutive numbers to a list, and remembers which were acknowledged. */
 class Application {
@@ -200,6 +208,72 @@ describe.skipIf(!HAS_REDIS)('the import of a part', () => {
         .exited;
     await expectExit(check('job:', 'session:*'), 1, /problem: no key begins with "session:\*"/);
     await expectExit(check('star*', 'lock:'), 0, /warning: no key begins with "lock:"/);
+  });
+
+  it('refuses a prefix that other databases have too, unless the URL names one', async () => {
+    const source = await rig.redis();
+    await source.client.mset('job:1', 1, 'page:1', 1);
+    await (await clientOf(source.port, 3)).set('job:2', 1);
+    const check = (from: number | string, prefix: string) =>
+      rig.importer(from, port, '--check', '--prefix', prefix).exited;
+    await expectExit(check(source.port, 'job:'), 1, /problem: .* database 3 has the key "job:2"/);
+    await expectExit(check(url(source.port, 0), 'job:'), 0, /can begin/);
+    await expectExit(check(source.port, 'page:'), 0, /can begin/);
+    await ask(source.port, 'ACL SETUSER default -scan');
+    await expectExit(check(source.port, 'page:'), 0, /warning: .*scan.* Name the database/);
+  });
+
+  it("warns of a fenced user's other keys, and of a cache that would not be evicted", async () => {
+    const source = await rig.redis('--maxmemory-policy', 'allkeys-lru');
+    await source.client.mset('jöb:1', 1, 'page:1', 1);
+    await source.client.call('ACL', 'SETUSER', 'app', '~jöb:*', '~page:1', '(%W~lock:* +set)');
+    await ask(port, 'CONFIG SET cache-prefixes page:');
+    rig.defer(() => rig.client(port).config('SET', 'cache-prefixes', ''));
+    const check = async (...prefixes: string[]): Promise<string> => {
+      const flags = ['--fence-user', 'app', ...prefixes.flatMap((text) => ['--prefix', text])];
+      return (await rig.importer(source.port, port, '--check', ...flags).exited).output;
+    };
+    const narrow = await check('jöb:');
+    expect(narrow).toMatch(
+      /warning: .* user app name keys outside the part \("page:1", "lock:\*"\)/,
+    );
+    expect(narrow).toMatch(/warning: .*allkeys-lru.* none would be evicted/);
+    expect(await check('jöb:', 'page:', 'lock:')).not.toMatch(/outside the part|none would be/);
+    await ask(source.port, 'CONFIG SET maxmemory-policy noeviction');
+    await ask(source.port, 'ACL SETUSER app allkeys clearselectors');
+    expect(await check('jöb:')).not.toMatch(/outside the part|none would be/);
+  });
+
+  it('does not begin if nobody can press Enter, but accepts an Enter from a pipe', async () => {
+    const source = await rig.redis();
+    const start = (input: string, ...flags: string[]): Promise<Outcome> =>
+      rig.importer(source.port, port, ...flags).endInput(input);
+    await expectExit(start(''), 1, /standard input is closed/);
+    expect(await importStatus(port)).toBeNull();
+    await expectExit(start('\n'), 0, /Imported/);
+    await expectExit(
+      rig.importer((await rig.redis()).port, port, '--cut-over').endInput(''),
+      0,
+      /Imported/,
+    );
+  });
+
+  it.skipIf(!HAS_FIELD_TIMES)('takes the deletion of a live field for a write', async () => {
+    const source = await rig.redis();
+    await source.client.hset('session', 'a', 1, 'b', 2, 'c', 3);
+    await ask(source.port, 'HEXPIRE session 1000 FIELDS 2 a b');
+    await ask(source.port, 'ACL SETUSER app on');
+    const importer = rig.importer(url(source.port, 0), port, '--fence-user', 'app');
+    await importer.copied();
+    for (const write of ['HDEL session a', 'DEL session']) {
+      void importer.cutOver();
+      await eventually('the fence', async () =>
+        /import-fence/.test(await ask(source.port, 'ACL LIST')),
+      );
+      await sleep(QUIET_HALF_MS);
+      await ask(source.port, write);
+      await importer.printed(new RegExp(`cancelled: .* executed ${write.split(' ')[0]} "session"`));
+    }
   });
 
   it('warns that the default user may belong to other applications', async () => {

@@ -1,12 +1,15 @@
 // The checks before an import that need none of its data. They change nothing on either side.
 
 import { keyCounts } from '../../base/protocol/info-reply.js';
+import { escapeGlob } from '../../base/text/glob.js';
 import type { ImportStatus } from '../../store/commands/spec.js';
 import { hasAnyPrefix } from '../../store/keyspace/database.js';
 import { DATABASE_COUNT } from '../../store/keyspace/keyspace.js';
 import { CliError } from '../frame/errors.js';
+import type { CommandWords } from '../frame/node-client.js';
 import { configText } from './info.js';
 import type { ImportJob } from './job.js';
+import { scanKeys } from './key-scan.js';
 import { quoteKey } from './large-values.js';
 import { compareLibraries } from './libraries.js';
 import { missingDatabaseText } from './rdb-keys.js';
@@ -26,6 +29,8 @@ interface ComparedSetting {
 
 const isLower = (source: string, target: string): boolean => Number(target) < Number(source);
 
+const NAME_DATABASE = 'Name the database in --from, as in redis://host:6379/0';
+const SCAN_COUNT = 1_000;
 const SET_ON_EVERY_NODE = "set it in every node's configuration";
 
 const COMPARED_SETTINGS: readonly ComparedSetting[] = [
@@ -70,6 +75,7 @@ export async function runChecks(job: ImportJob, usesScan: boolean): Promise<void
   await report.attempt(() => primaries.checkStable());
   await checkTarget(job, usesScan);
   for (const source of primaries.sources) {
+    await report.attempt(() => checkOtherDatabases(job, source), NAME_DATABASE, 'warning');
     await checkSource(job, source, usesScan);
     const byHand = (what: string): string => `Compare the ${what} by hand`;
     await report.attempt(() => checkCommands(job, source), byHand('commands'), 'warning');
@@ -129,6 +135,22 @@ function isCopied(copy: ImportStatus | null, db: number, key = ''): boolean {
   return !copy.prefixes?.length || hasAnyPrefix(key, copy.prefixes);
 }
 
+/** Prefixes without a database mean database 0, but the operator may expect all their keys. */
+async function checkOtherDatabases({ target, report }: ImportJob, source: Source): Promise<void> {
+  const { part } = target;
+  if (!part?.isDbImplied || part.prefixes.length === 0) return;
+  for (const db of keyCounts([await source.info()]).keys()) {
+    if (db === part.sourceDb) continue;
+    const ask = (words: CommandWords): Promise<unknown> =>
+      source.withClient((client) => client.ask(['SELECT', db]).then(() => client.askBytes(words)));
+    const { value: keys } = await scanKeys(ask, part.prefixes, SCAN_COUNT).next();
+    if (keys === undefined) continue;
+    const key = quoteKey(keys[0].latin1Slice());
+    const text = `--prefix imports only database 0, but database ${db} has the key ${key}`;
+    report.add('problem', `${text}. ${NAME_DATABASE}, and import each database separately`);
+  }
+}
+
 /** Tries each command that the import needs, before the source has to fork. */
 async function checkSource(job: ImportJob, source: Source, usesScan: boolean): Promise<void> {
   const { target, report } = job;
@@ -162,8 +184,9 @@ async function checkSource(job: ImportJob, source: Source, usesScan: boolean): P
   for (const user of job.fencedUsers) {
     const advice = '--fence-user needs a user of the source, and +acl|list +acl|setuser';
     await report.attempt(async () => {
-      const { wasClosed, undoHint } = await UserFence.of(source, user);
+      const { wasClosed, undoHint, keyPatterns } = await UserFence.of(source, user);
       if (wasClosed) report.add('warning', `an earlier cutover has fenced ${user}. ${undoHint}`);
+      checkKeyPatterns(job, user, keyPatterns);
     }, advice);
   }
   if (job.fencedUsers.includes('default')) {
@@ -173,6 +196,19 @@ async function checkSource(job: ImportJob, source: Source, usesScan: boolean): P
         'outside the part: give users to the applications that stay',
     );
   }
+}
+
+/** A pattern for all keys says nothing about the keys that the application uses. */
+function checkKeyPatterns(job: ImportJob, user: string, patterns: readonly string[]): void {
+  const imported = job.target.part!.prefixes.map(escapeGlob);
+  const outside = patterns.filter((pattern) => pattern !== '*' && !hasAnyPrefix(pattern, imported));
+  if (imported.length === 0 || outside.length === 0) return;
+  job.report.add(
+    'warning',
+    `the rules of user ${user} name keys outside the part (${outside.map(quoteKey).join(', ')}). ` +
+      'They stay on the source, where the fence forbids the user to write them: if the ' +
+      'application needs them, add a --prefix',
+  );
 }
 
 async function checkCommands({ target, report }: ImportJob, source: Source): Promise<void> {

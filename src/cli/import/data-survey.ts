@@ -4,9 +4,11 @@
 import { DataSize } from '../../store/keyspace/data-size.js';
 import type { Keyspace } from '../../store/keyspace/keyspace.js';
 import { describeKind, UnsupportedData } from '../../store/storage/rdb/unsupported.js';
+import { configText } from './info.js';
 import type { ImportJob } from './job.js';
 import { PIECE_BYTES, quoteKey } from './large-values.js';
 import { commandsOf } from './rdb-keys.js';
+import type { ImportTarget } from './target.js';
 
 const UNREADABLE_ADVICE =
   'The snapshot cannot be read past this value: delete it on the source, or use --scan';
@@ -19,6 +21,9 @@ export class DataSurvey {
   /** The part's prefixes that no key has matched yet. */
   #unmatched: readonly string[];
   #hasOversizedValue = false;
+  /** The target's cache-prefixes, once they have been read. */
+  #cachePrefixes: readonly string[] | null = null;
+  #hasCacheKey = false;
 
   constructor(job: ImportJob) {
     this.#job = job;
@@ -30,6 +35,8 @@ export class DataSurvey {
     this.keys += batch.size;
     this.size.add(batch.total);
     this.#unmatched = this.#unmatched.filter((prefix) => !hasKeyWith(prefix, batch));
+    this.#cachePrefixes ??= await cachePrefixesOf(target);
+    this.#hasCacheKey ||= this.#cachePrefixes.some((prefix) => hasKeyWith(prefix, batch));
     if (this.#hasOversizedValue) return;
     await report.attempt(async () => {
       this.#hasOversizedValue = true;
@@ -68,11 +75,31 @@ export class DataSurvey {
       if (target.part !== null)
         report.add('warning', 'the part has no keys: check --from and --prefix');
     }
+    await this.#checkEviction();
     await report.attempt(async () => {
       const capacity = await target.checkMemory(this.size, previous !== null);
       report.add('note', `there are ${this.keys} keys to import; ${capacity}`);
     });
   }
+
+  /** A cache that the target may not evict would fill it, and stop the other applications' writes. */
+  async #checkEviction(): Promise<void> {
+    const { primaries, report } = this.#job;
+    if (!this.#cachePrefixes?.length || this.#hasCacheKey) return;
+    const { maxmemory_policy: policy = 'noeviction' } = await primaries.sources[0]!.info();
+    if (policy === 'noeviction') return;
+    report.add(
+      'warning',
+      `the source evicts keys (${policy}), but no imported key has one of the target's ` +
+        'cache-prefixes, so none would be evicted: if they are a cache, add their prefix there',
+    );
+  }
+}
+
+/** Empty if the user may not read the setting. */
+async function cachePrefixesOf(target: ImportTarget): Promise<readonly string[]> {
+  const reply = await target.ask(['CONFIG', 'GET', 'cache-prefixes']).catch(() => null);
+  return configText(reply)?.split(' ').filter(Boolean) ?? [];
 }
 
 function hasKeyWith(prefix: string, { databases }: Keyspace): boolean {

@@ -11,7 +11,7 @@ import type { Source } from './source.js';
 import { Spool } from './spool.js';
 import type { KeyCommand } from './stream-parser.js';
 import { StreamParser } from './stream-parser.js';
-import { type SourceRole, translate } from './translate.js';
+import { changesOf, type SourceRole, translate } from './translate.js';
 
 /** The number of recently changed keys that are remembered for the cutover comparison. */
 const RECENT_KEYS_MAX = 2_000;
@@ -78,7 +78,10 @@ export class Feed {
     const start = await this.#link.synchronize(known);
     if (start.isFull) await this.#link.save(this.rdbPath, onBytes);
     const db = start.isFull ? 0 : known!.db;
-    this.#parser = new StreamParser(start.offset, db, (unit) => part?.select(unit) ?? unit);
+    this.#parser = new StreamParser(start.offset, db, (unit) => {
+      const changes = changesOf(unit);
+      return part?.select(changes) ?? changes;
+    });
     void this.#spoolStream();
     return start;
   }

@@ -29,6 +29,9 @@ interface ImportOptions {
 const SHARDED_TARGET_ERROR =
   'an import needs an unsharded target: remove all shards but one with ' +
   '"shards drain" and "shards remove", and add them again afterwards';
+const CLOSED_INPUT_ERROR =
+  'standard input is closed, so nobody can press Enter to cut over. Run the import in a terminal, ' +
+  'or add --cut-over (for a part, with --fence-user) or --writers-stopped';
 const UNFENCED_PART_ERROR =
   '--cut-over cannot stop the writers of a part without stopping the other applications. Name ' +
   'their ACL user with --fence-user, or stop them and use --writers-stopped instead. To import ' +
@@ -99,8 +102,12 @@ export function readDatabase(text: string): number {
   throw new InvalidArgumentError('Helios has the databases 0 to 15.');
 }
 
+function namesDatabase(url: string): boolean {
+  return /[^/]\/\d+\s*$/.test(url);
+}
+
 function isPart({ from = '', prefix, toDb }: ImportOptions): boolean {
-  return /[^/]\/\d+\s*$/.test(from) || prefix !== undefined || toDb !== undefined;
+  return namesDatabase(from) || prefix !== undefined || toDb !== undefined;
 }
 
 function usageProblem(options: ImportOptions): string | null {
@@ -118,7 +125,7 @@ async function requestOf(session: CliSession, options: ImportOptions): Promise<I
   const { Part } = await import('./part.js');
   const { at, sentinels, name, access, db } = await locateServer(session, '--from', from, options);
   const prefixes = prefix.map((text) => Buffer.from(text).latin1Slice());
-  const part = isPart(options) ? new Part(db, toDb ?? db, prefixes) : null;
+  const part = isPart(options) ? new Part(db, toDb ?? db, prefixes, !namesDatabase(from)) : null;
   return {
     from: at,
     sentinels,
@@ -165,6 +172,9 @@ async function migrate(
 function enterTrigger({ terminal }: CliSession, prompt: string): CutoverTrigger {
   const trigger = {
     isSet: false,
+    checkReachable(): void {
+      if (process.stdin.readableEnded && !trigger.isSet) throw new CliError(CLOSED_INPUT_ERROR);
+    },
     rearm(reason: string): boolean {
       if (process.stdin.readableEnded) return false;
       trigger.isSet = false;

@@ -12,12 +12,11 @@ import { type CutoverReport, cutOver } from './cutover.js';
 import { DataSurvey } from './data-survey.js';
 import { Feed } from './feed.js';
 import type { ImportJob } from './job.js';
-import { BorderError } from './part.js';
 import { ActiveWriterError, type BatchObserver, PartCutover } from './part-cutover.js';
 import { readInBatches, sendRdb } from './rdb-keys.js';
 import type { SyncStart } from './replica-link.js';
 import { tempFileError } from './spool.js';
-import type { KeyCommand } from './stream-parser.js';
+import { type KeyCommand, UnfollowableError } from './stream-parser.js';
 import { WriteFence } from './write-fence.js';
 
 const LAG_CHECK_MS = 250;
@@ -32,6 +31,8 @@ const SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const;
 export interface CutoverTrigger {
   /** Polled until it is true. */
   readonly isSet: boolean;
+  /** Throws if the trigger can no longer be set. */
+  checkReachable?(): void;
   /** Asks the operator again after a cancelled cutover. Returns false if nobody can be asked. */
   rearm(reason: string): boolean;
 }
@@ -67,7 +68,7 @@ export class LiveImport {
     } catch (error) {
       if (!(error instanceof Error)) throw error;
       // A resumed import would meet the same command again.
-      if (error instanceof BorderError) await target.markDiverged();
+      if (error instanceof UnfollowableError) await target.markDiverged();
       const hints = this.#undoHints.filter((hint) => !error.message.includes(hint));
       if (hints.length > 0) error.message = [error.message, FENCED_MESSAGE, ...hints].join('\n');
       throw error;
@@ -75,6 +76,7 @@ export class LiveImport {
   }
 
   async #run(trigger: CutoverTrigger): Promise<CutoverReport> {
+    trigger.checkReachable?.();
     await this.#synchronize();
     for (;;) {
       await this.#replicate(trigger);
@@ -232,6 +234,7 @@ export class LiveImport {
       checkedAt = now;
       this.#appliedSinceReport = 0;
       if (lag < LAG_BYTES_MAX && trigger.isSet) return;
+      trigger.checkReachable?.();
     }
   }
 }

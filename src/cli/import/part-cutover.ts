@@ -7,13 +7,14 @@ import { keyPositions } from '../../store/commands/key-specifications.js';
 import { dataCommands } from '../../store/commands/registry.js';
 import { CliError } from '../frame/errors.js';
 import { abandonCutover, type CutoverReport, compareRecentKeys, refuseCopy } from './cutover.js';
+import { isExpiry } from './expiry.js';
 import type { Feed } from './feed.js';
 import { serverTime } from './info.js';
 import type { ImportJob } from './job.js';
 import { quoteKey } from './large-values.js';
 import { addLibraries } from './libraries.js';
-import { BorderError, deletesOneKey, type Part } from './part.js';
-import type { KeyCommand } from './stream-parser.js';
+import type { Part } from './part.js';
+import { type KeyCommand, UnfollowableError } from './stream-parser.js';
 import { UserFence } from './user-fence.js';
 
 const QUIET_MS = 2_000;
@@ -71,7 +72,7 @@ export class PartCutover {
     const pauseMs = Date.now() - begun;
     const notes = ['The source keeps its copy of the keys. Point the application at Helios.'];
     await this.#stream.skip(this.#observe).catch((error: Error) => {
-      if (error instanceof BorderError) this.#write ??= 'a command across the border of the part';
+      if (error instanceof UnfollowableError) this.#write ??= 'a command that stops an import';
       notes.push(`The last check for writes on the source failed: ${error.message}`);
     });
     if (this.#write === null) return { keys, pauseMs, notes };
@@ -124,24 +125,10 @@ export class PartCutover {
     const now = Math.max(...infos.map(serverTime));
     const client = await target.connection();
     await client.ask(['SELECT', this.#part.targetDb]);
-    const isExpiry = async (command: KeyCommand): Promise<boolean> => {
-      const question = expiryQuestion(command);
-      if (question === null) return false;
-      // The time is -1 without an expiry, and -2 if the key or field is already gone.
-      return [await client.ask(question)].flat().every((at) => at !== -1 && Number(at) <= now);
-    };
-    const expiries = await Promise.all(commands.map(isExpiry));
+    const expiries = await Promise.all(commands.map((command) => isExpiry(command, client, now)));
     const [, args] = commands.find((_, at) => !expiries[at]) ?? [];
     if (args === undefined) return;
     const [at = 1] = keyPositions(dataCommands.find(args)?.keys ?? [], args);
     this.#write = `${args[0]!.toUpperCase()} ${quoteKey(args[at] ?? '')}`;
   };
-}
-
-/** The command that returns the expiry of what a command deletes; null if it does anything else. */
-function expiryQuestion(command: KeyCommand): readonly (string | number | Buffer)[] | null {
-  const [, [name = '', ...rest]] = command;
-  const [key = '', ...fields] = rest.map((word) => Buffer.from(word, 'latin1'));
-  if (deletesOneKey(command)) return ['PEXPIRETIME', key];
-  return /^hdel$/i.test(name) ? ['HPEXPIRETIME', key, 'FIELDS', fields.length, ...fields] : null;
 }

@@ -6,21 +6,26 @@ import { optionsOf } from '../../store/commands/option-list.js';
 import { dataCommands } from '../../store/commands/registry.js';
 import type { Command } from '../../store/commands/spec.js';
 import { hasAnyPrefix } from '../../store/keyspace/database.js';
-import { CliError } from '../frame/errors.js';
 import type { DatabaseKey } from './comparison.js';
+import { mayBeExpiry } from './expiry.js';
 import { quoteKey } from './large-values.js';
-import type { KeyCommand } from './stream-parser.js';
-
-/** The source has executed a write that involves the part and something outside it. */
-export class BorderError extends CliError {}
+import { type KeyCommand, UnfollowableError } from './stream-parser.js';
 
 export class Part {
   readonly sourceDb: number;
   readonly targetDb: number;
   /** Byte strings, none of which begins with another. Empty for the whole database. */
   readonly prefixes: readonly string[];
+  /** True if the operator has not named the source's database. */
+  readonly isDbImplied: boolean;
 
-  constructor(sourceDb: number, targetDb: number, prefixes: readonly string[]) {
+  constructor(
+    sourceDb: number,
+    targetDb: number,
+    prefixes: readonly string[],
+    isDbImplied = false,
+  ) {
+    this.isDbImplied = isDbImplied;
     this.sourceDb = sourceDb;
     this.targetDb = targetDb;
     const all = [...new Set(prefixes)].sort();
@@ -33,7 +38,7 @@ export class Part {
 
   /**
    * Takes one command or one transaction of the source, and returns what concerns the part, with
-   * the target's database. Throws BorderError.
+   * the target's database. Throws UnfollowableError for a write across the part's border.
    */
   select(unit: readonly KeyCommand[]): readonly KeyCommand[] {
     const selected: KeyCommand[] = [];
@@ -53,10 +58,10 @@ export class Part {
         selected.push([this.targetDb, ['FLUSHDB']]);
       }
     }
-    // A read that meets several expired keys is replicated as a transaction of their deletions.
-    if (inside === undefined || outside === undefined || unit.every(deletesOneKey)) return selected;
+    // A read that meets expired keys or fields is replicated as a transaction of their deletions.
+    if (inside === undefined || outside === undefined || unit.every(mayBeExpiry)) return selected;
     const what = unit.length > 1 ? 'a transaction or script' : unit[0]![1][0]!.toUpperCase();
-    throw new BorderError(
+    throw new UnfollowableError(
       `${what} on the source uses ${describeKey(inside)}, which is imported, and ` +
         `${describeKey(outside)}, which is not. Use --cancel, and import both keys or neither`,
     );
@@ -68,7 +73,9 @@ export class Part {
       name === 'swapdb' &&
       (Number(args[1]) === this.sourceDb) !== (Number(args[2]) === this.sourceDb)
     ) {
-      throw new BorderError(`the source has swapped the imported database: ${args.join(' ')}`);
+      throw new UnfollowableError(
+        `the source has swapped the imported database: ${args.join(' ')}`,
+      );
     }
     return name === 'flushall' || (name === 'flushdb' && db === this.sourceDb);
   }
@@ -95,11 +102,6 @@ function sortPatterns(db: number, args: readonly string[]): readonly DatabaseKey
   return [...optionsOf(args, 2, OPERAND_COUNTS)]
     .filter(({ word, operandAt }) => /^(?:by|get)$/.test(word) && args[operandAt]?.includes('*'))
     .map(({ operandAt }) => ({ db, key: args[operandAt]! }));
-}
-
-/** A primary replicates the expiry of a key in this form. */
-export function deletesOneKey([, args]: KeyCommand): boolean {
-  return args.length === 2 && dataCommands.find(args)?.deletesKeys === true;
 }
 
 function describeKey({ db, key }: DatabaseKey): string {

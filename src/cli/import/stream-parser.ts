@@ -6,6 +6,9 @@ import { CliError } from '../frame/errors.js';
 
 export type KeyCommand = readonly [db: number, args: readonly string[]];
 
+/** The source has executed a command that the target cannot follow, so the copy must be redone. */
+export class UnfollowableError extends CliError {}
+
 const LF = 10;
 const HEADER_BYTES_MAX = 32;
 

@@ -2,13 +2,31 @@
 // passed on: the target stops the import and names them.
 
 import { dataCommands } from '../../store/commands/registry.js';
-import { withoutTrimLimit } from '../../store/commands/streams/trimming.js';
-import { CliError } from '../frame/errors.js';
+import { isReplicatedDuplicate, withoutTrimLimit } from '../../store/commands/streams/trimming.js';
 import { RESHARDING_MESSAGE } from './primaries.js';
-import type { KeyCommand } from './stream-parser.js';
+import { type KeyCommand, UnfollowableError } from './stream-parser.js';
 
 /** Whether a primary is the only source, or the first or a further primary of a cluster. */
 export type SourceRole = 'only' | 'first' | 'further';
+
+const FLUSHED_MESSAGE = 'a primary or slot of the source cluster was flushed: repeat the command';
+
+/** Takes one command or one transaction, before a part is selected from it. Drops its reads. */
+export function changesOf(unit: readonly KeyCommand[]): readonly KeyCommand[] {
+  unit.forEach(refuseSlotChange);
+  // PFCOUNT is replicated because Redis caches the count in the value. Helios does not.
+  return unit.filter(([, args]) => !dataCommands.find(args)?.flags.includes('readonly'));
+}
+
+/** Throws for a command that deletes or moves the keys of a slot, mostly without naming them. */
+function refuseSlotChange([, [first = '', second = '']]: KeyCommand): void {
+  const name = first.toLowerCase();
+  if (name === 'sflush' || (name === 'cluster' && second.toLowerCase() === 'flushslot'))
+    throw new UnfollowableError(FLUSHED_MESSAGE);
+  // The other subcommands of CLUSTER that are replicated are SETSLOT and SYNCSLOTS.
+  if (name === 'cluster' || name === 'trimslots' || name === 'restore-asking')
+    throw new UnfollowableError(RESHARDING_MESSAGE);
+}
 
 /** `databases` lists the target databases that the import owns. */
 export function translate(
@@ -27,14 +45,10 @@ export function translate(
       return [];
     case 'flushall':
     case 'flushdb':
-      if (role !== 'only') {
-        throw new CliError('a primary of the source cluster was flushed: repeat the command');
-      }
+      if (role !== 'only') throw new UnfollowableError(FLUSHED_MESSAGE);
       return databases
         .filter((index) => name === 'flushall' || index === db)
         .map((index) => [index, ['FLUSHDB']]);
-    case 'restore-asking':
-      throw new CliError(RESHARDING_MESSAGE);
     case 'publish':
     case 'spublish':
       return [[anyDb, args]];
@@ -45,11 +59,11 @@ export function translate(
     case 'set':
       return [[db, args.length > 3 ? unconditionalSet(args) : args]];
     case 'xadd':
+      return isReplicatedDuplicate(args) ? [] : [[db, withoutTrimLimit(args)]];
     case 'xtrim':
       return [[db, withoutTrimLimit(args)]];
     default:
-      // PFCOUNT is replicated because Redis caches the count in the value. Helios does not.
-      return dataCommands.find(args)?.flags.includes('readonly') ? [] : [command];
+      return [command];
   }
 }
 

@@ -11,6 +11,8 @@ const FENCE_RULE = '-@write';
 const RECORD_START = '(~helios-import-fence:';
 
 export class UserFence implements SourceFence {
+  /** The key patterns in the user's own rules and selectors, as byte strings. */
+  readonly keyPatterns: readonly string[];
   readonly #source: Source;
   readonly #user: string;
   /** The user's command rules and selectors, as they were found. */
@@ -21,8 +23,11 @@ export class UserFence implements SourceFence {
   private constructor(source: Source, user: string, rules: readonly string[]) {
     this.#source = source;
     this.#user = user;
-    this.#savedRules = rules;
-    this.#ownRules = withoutFence(rules);
+    this.#savedRules = rules.slice(commandRulesStart(rules));
+    this.#ownRules = withoutFence(this.#savedRules);
+    this.keyPatterns = withoutFence(rules).flatMap(
+      (rule) => /^\(?(?:%[RW]+)?~(.*)/.exec(Buffer.from(rule).latin1Slice())?.[1] ?? [],
+    );
   }
 
   /** Remembers the current rules, and tests the permission to change them. */
@@ -31,8 +36,7 @@ export class UserFence implements SourceFence {
     const words = lines.map((line) => line.split(' ')).find(([, name]) => name === user);
     if (words === undefined) throw new CliError(`${source.address} has no user "${user}"`);
     await source.ask(['ACL', 'SETUSER', user]);
-    const rules = words.slice(2);
-    return new UserFence(source, user, rules.slice(commandRulesStart(rules)));
+    return new UserFence(source, user, words.slice(2));
   }
 
   /** True if an earlier cutover left the user fenced. `reopen` does not lift that fence. */

@@ -37,6 +37,8 @@ export interface Importer {
   /** Waits until the output matches. */
   printed(pattern: RegExp): Promise<unknown>;
   cutOver(): Promise<Outcome>;
+  /** Sends this text, and closes the standard input. */
+  endInput(text: string): Promise<Outcome>;
   interrupt(signal?: NodeJS.Signals): Promise<Outcome>;
 }
 
@@ -181,6 +183,10 @@ export class Rig {
       printed: (pattern) => eventually(`the output ${pattern}`, () => pattern.test(output)),
       cutOver() {
         child.stdin.write('\n');
+        return exited;
+      },
+      endInput(text) {
+        child.stdin.end(text);
         return exited;
       },
       interrupt(signal = 'SIGINT') {

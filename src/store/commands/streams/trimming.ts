@@ -144,6 +144,11 @@ export function trimmingOf(
   };
 }
 
+/** Redis replicates an idempotent XADD that has added nothing, and leaves only its ID as `*`. */
+export function isReplicatedDuplicate(args: readonly string[]): boolean {
+  return args.includes('*') && args[trimOptions(args, true, IDEMPOTENT_XADD_LEVEL).end] === '*';
+}
+
 /**
  * A primary rewrites `~` trimming as exact trimming but keeps LIMIT, which is then invalid for
  * clients and ignored by replicas.

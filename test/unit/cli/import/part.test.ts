@@ -24,6 +24,7 @@ it.each([
   ['SORT jobs:l BY nosort GET # STORE jobs:m', '5 SORT jobs:l BY nosort GET # STORE jobs:m'],
   // A SCAN has met two expired keys.
   ['MULTI; DEL page; UNLINK lock:a; EXEC', '5 UNLINK lock:a'],
+  ['MULTI; HDEL page f; HDEL lock:a f; DEL lock:a; EXEC', '5 HDEL lock:a f; 5 DEL lock:a'],
 ])('selects from "%s"', (stream, selected) => {
   expect(select(stream)).toBe(selected);
 });
