@@ -2,7 +2,7 @@
 
 import { expect, it } from 'vitest';
 import { StreamParser } from '../../../../src/cli/import/stream-parser.js';
-import { type SourceRole, translate } from '../../../../src/cli/import/translate.js';
+import { changesOf, type SourceRole, translate } from '../../../../src/cli/import/translate.js';
 import { encodeCommand } from '../../../../src/store/resp/request.js';
 
 const LINES = ['SET a ', 'MULTI', 'INCR n', 'SELECT 2', 'SET b \r\n', 'EXEC', 'DEL c'];
@@ -34,11 +34,13 @@ it.each(['-ERR no\r\n', '*1\r\n$1\r\nabc\r\n', 'x'.repeat(40)])('rejects %j', (t
 
 /** The source has database 0 selected, and the import owns databases 1 and 2. */
 function translated(line: string, role: SourceRole = 'only'): string[] {
-  return translate([0, line.split(' ')], role, [1, 2]).map((command) => command.flat().join(' '));
+  return changesOf([[0, line.split(' ')]])
+    .flatMap((command) => translate(command, role, [1, 2]))
+    .map((command) => command.flat().join(' '));
 }
 
 it('drops commands that change no data', () => {
-  for (const line of ['ping', 'REPLCONF GETACK *', 'PFCOUNT h'])
+  for (const line of ['ping', 'REPLCONF GETACK *', 'PFCOUNT h', 'XADD s IDMP p 1 * f v'])
     expect(translated(line)).toEqual([]);
 });
 
@@ -50,6 +52,9 @@ it('an import applies FLUSHALL and FLUSHDB only to databases that were not alrea
 
 it('stops when one primary of a cluster is flushed or receives a slot', () => {
   expect(() => translated('FLUSHALL', 'first')).toThrow('was flushed');
+  for (const line of ['CLUSTER FLUSHSLOT 1', 'SFLUSH 1 2'])
+    expect(() => translated(line)).toThrow('was flushed');
+  expect(() => translated('TRIMSLOTS RANGES 1 1 2')).toThrow('migrating');
   expect(() => translated('RESTORE-ASKING k 0 x', 'further')).toThrow('migrating');
 });
 
