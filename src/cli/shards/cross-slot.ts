@@ -1,4 +1,4 @@
-// Keeps the first added shard from breaking applications that use keys of several slots in one call.
+// Keeps the first added shard from breaking applications that make cross-slot calls.
 
 import { countText } from '../../base/text/quantities.js';
 import { CliError } from '../frame/errors.js';

@@ -1,4 +1,4 @@
-// A standalone source, a cluster of one primary, and a target, which run one scenario after another.
+// A standalone source, a cluster of one primary, and a target. They run scenarios in turn.
 // The importer runs in this process, because starting it would cost more than a scenario.
 
 import type { Redis } from 'ioredis';
