@@ -48,6 +48,8 @@ async function openLimits(): Promise<void> {
   const calls = await connectCalls(urlOf(first).replace('//', '//smtp:pw@'));
   const { store } = calls;
   stores.push(store);
+  // Under a mail node's name, its cross-slot calls do not stop `shards add`.
+  await store.command('client', 'setname', 'helios-smtp-test');
   const limits = new RateLimits({
     clock: systemClock,
     log: silentLogger,
