@@ -30,13 +30,15 @@ interface JobCopy {
 /**
  * Returns whether each job was moved. Missing, leased and awaited jobs are skipped, and so is a job
  * whose id another job has in the target. A moved job keeps its remaining delay, and its attempts
- * are reset. With `states`, jobs in other states are skipped too.
+ * are reset. With `states`, jobs in other states are skipped too, and so are jobs that have died
+ * after `failedUntil`.
  */
 export async function moveJobs(
   from: JobQueue,
   to: JobQueue,
   ids: readonly string[],
   states?: readonly JobState[],
+  failedUntil = Number.POSITIVE_INFINITY,
 ): Promise<boolean[]> {
   const moved = new Set<string>();
   for (let at = 0; at < ids.length; at += BATCH_JOBS_MAX) {
@@ -44,7 +46,11 @@ export async function moveJobs(
     for (const batch of batchesOf(await from.admin.outlines(page), bytesOf, BATCH_BYTES_MAX)) {
       const awaited = await from.admin.areAwaited(idsOf(batch));
       const movable = batch.filter(
-        ({ place }, i) => place !== 'leased' && !awaited[i] && (states?.includes(place) ?? true),
+        ({ place, at: time }, i) =>
+          place !== 'leased' &&
+          !awaited[i] &&
+          (states?.includes(place) ?? true) &&
+          (place !== 'dead' || (time ?? 0) <= failedUntil),
       );
       for (const id of await moveBatch(from, to, movable, states)) moved.add(id);
     }

@@ -65,7 +65,7 @@ export class QueueAdmin<Payload = unknown> extends QueueView<Payload> {
   /** The argument of lua/expected.lua. */
   readonly #expected: string;
 
-  constructor(parts: AdminParts, expected: readonly JobState[] = []) {
+  constructor(parts: AdminParts, expected: readonly (JobState | number)[] = []) {
     super(parts.store, parts.keys, parts.parsePayloads);
     this.#parts = parts;
     this.#steps = parts.steps;
@@ -73,11 +73,16 @@ export class QueueAdmin<Payload = unknown> extends QueueView<Payload> {
   }
 
   /**
-   * Returns an admin whose changes skip a job unless it is in one of `states`. The script that
-   * changes the job checks its state. Not part of the public API.
+   * Returns an admin whose changes skip a job unless it is in one of `states`, and a job that
+   * has died after `failedUntil`. The script that changes the job checks both. Not part of the
+   * public API.
    */
-  [ONLY_IN](states: readonly JobState[] | undefined): QueueAdmin<Payload> {
-    return states === undefined ? this : new QueueAdmin(this.#parts, states);
+  [ONLY_IN](states: readonly JobState[] | undefined, failedUntil?: number): QueueAdmin<Payload> {
+    if (states === undefined) return this;
+    return new QueueAdmin(
+      this.#parts,
+      failedUntil === undefined ? states : [...states, failedUntil],
+    );
   }
 
   /** Removes jobs in any state, including leased. Returns whether each job existed. */

@@ -349,12 +349,19 @@ const selection = z.object({
   place: jobStateSchema
     .optional()
     .describe('Selects the jobs in this state; with job_ids, only among those'),
+  failed_until: z
+    .int()
+    .min(0)
+    .optional()
+    .describe('With place dead: skips the jobs that have died after this Unix time in ms'),
 });
 
 type Change = (ids: readonly string[], states?: readonly JobState[]) => Promise<readonly boolean[]>;
 
 async function changeJobs(call: Call<z.output<typeof selection>>, change: Change): Promise<object> {
-  const { job_ids: named, place: from } = call.input;
+  const { job_ids: named, place: from, failed_until: failedUntil } = call.input;
+  if (failedUntil !== undefined && from !== 'dead')
+    throw new HttpError(400, 'failed_until: needs the place dead');
   const queue = writableQueue(call);
   if (named === undefined) {
     if (from === undefined) throw new HttpError(400, 'expected job_ids or place');
@@ -385,7 +392,9 @@ const bulkJobRoutes: readonly Route[] = [
           actionText(`${word} jobs ${queue}`, { state }, ids),
       },
       (call) =>
-        changeJobs(call, (ids, states) => writableQueue(call).admin[ONLY_IN](states)[verb](ids)),
+        changeJobs(call, (ids, states) =>
+          writableQueue(call).admin[ONLY_IN](states, call.input.failed_until)[verb](ids),
+        ),
     ),
   ),
   route(
@@ -402,7 +411,9 @@ const bulkJobRoutes: readonly Route[] = [
       const { caller, input, services } = call;
       if (input.to === input.queue) throw new HttpError(400, 'to: expected another queue');
       const to = services.queues.of(caller!, input.to, 'write');
-      return changeJobs(call, (ids, states) => moveJobs(writableQueue(call), to, ids, states));
+      return changeJobs(call, (ids, states) =>
+        moveJobs(writableQueue(call), to, ids, states, input.failed_until),
+      );
     },
   ),
 ];
