@@ -88,6 +88,12 @@ export class MailHistory {
     return (await this.search({ id, login }, 1)).messages[0] ?? null;
   }
 
+  /** Omits the messages of which the history has no event. */
+  async messages(queueIds: readonly string[]): Promise<MessageHistory[]> {
+    const view = await HistoryView.open(this.#store, this.#keys, () => this.#yieldIfDue());
+    return readTimelines(view, this.#lookUp, queueIds);
+  }
+
   /** The time of the oldest event; null if there is none. */
   async oldestAt(): Promise<number | null> {
     const first = await readFirst(this.#store, this.#keys.events);

@@ -211,6 +211,21 @@ export class KeptMail {
     return [...sizes.values()];
   }
 
+  /** The jobs that have a copy, but have not failed as a whole. */
+  async waitingJobs(): Promise<string[]> {
+    const waiting = new Set<string>();
+    for await (const page of scanHash(this.#store, `${this.#prefix}kept`, SCAN_PAGE_SIZE)) {
+      const ids = page.map(([id]) => id);
+      const deaths = (await this.#store.command(
+        'zmscore',
+        `${this.#prefix}dead`,
+        ...ids,
+      )) as unknown[];
+      for (const id of ids.filter((_, at) => deaths[at] === null)) waiting.add(id);
+    }
+    return [...waiting];
+  }
+
   /** Drops these copies in order until kept mail fits, and yields their job IDs. */
   async *drop(
     candidates: readonly string[],

@@ -26,6 +26,8 @@ export interface MailEntry {
   readonly reason: string;
   /** The failed recipients that can be resent. `isUnreported`: their bounce has failed too. */
   readonly kept?: { readonly to: readonly string[]; readonly isUnreported: boolean };
+  /** The entry has only the failed recipients of a message whose other recipients still wait. */
+  readonly isPartlyFailed?: true;
 }
 
 export interface MailDetails extends MailEntry {

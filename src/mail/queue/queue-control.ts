@@ -51,6 +51,7 @@ import {
   type ResendChoice,
   resendableBatches,
 } from './resend.js';
+import { describeSearched, recipientMatcher } from './searched-recipients.js';
 
 const TO_MAIL_STATE = {
   ready: 'incoming',
@@ -176,7 +177,13 @@ export class QueueControl {
     this.#resender = new MailResender(store, options, this.#bodies, this.#kept);
     this.#removals = new Removals(store, prefix);
     this.#census = new QueueCensus(store, prefix);
-    this.#recipientRemoval = new RecipientRemoval(store, options, this.#jobs.admin, this.#kept);
+    this.#recipientRemoval = new RecipientRemoval(
+      store,
+      options,
+      this.#jobs.admin,
+      this.#kept,
+      this.#bodies,
+    );
     this.#clock = clock;
     this.#store = store;
     this.#prefix = prefix;
@@ -194,8 +201,31 @@ export class QueueControl {
       for (const entry of entries) kept.set(entry.id, entry);
       if (kept.size > 2 * limit) kept = oldestOf(kept, limit);
     }
-    const messages = await this.#withNextAttempts([...oldestOf(kept, limit).values()]);
+    const oldest = await this.#withNextAttempts([...oldestOf(kept, limit).values()]);
+    const messages = await describeSearched(oldest, filter.to, this.history);
     return { total: Math.max(total, messages.length), messages };
+  }
+
+  /** The failed recipients that can be resent while others of their message wait, oldest first. */
+  async partlyFailed(filter: MailFilter): Promise<MailEntry[]> {
+    const { to: search, ...anyRecipient } = filter;
+    const waiting = {
+      ...anyRecipient,
+      states: PENDING_STATES,
+      ids: await this.#kept.waitingJobs(),
+    };
+    const found: MailEntry[] = [];
+    for await (const page of this.#scanPages(waiting)) {
+      const entries = page.filter((entry) => isKeptFor(entry, filter));
+      const contents = await this.#readablePayloads(entries.map(({ id }) => id));
+      for (const [at, entry] of entries.entries()) {
+        const { to } = entry.kept!;
+        const reason = failureReason(contents[at], to.filter(recipientMatcher(search))) ?? '';
+        found.push({ ...entry, state: 'failed', to, at: null, reason, isPartlyFailed: true });
+      }
+    }
+    found.sort((a, b) => a.receivedAt - b.receivedAt);
+    return describeSearched(found, search, this.history);
   }
 
   async ids(filter: MailFilter, scan: QueueScan): Promise<string[]> {
@@ -406,14 +436,13 @@ export class QueueControl {
     // Dismissing a failure must not delete the recipients that are still being retried.
     const states = filter.states ?? (filter.unreported ? ['failed' as const] : PENDING_STATES);
     const expected = jobStatesOf(states);
-    const matches = messageMatcher({ to: filter.to });
-    const isRemoved = (to: string): boolean => matches({ from: '', to: [to], user: undefined });
+    const isRemoved = recipientMatcher(filter.to);
     const inTurn = concurrencyLimit(CONCURRENT_CHANGES);
     const missed = new Set<string>();
     let changed = 0;
     for await (const entries of this.#scanPages({ ...filter, states })) {
-      const { whole = [], partial = [] } = Object.groupBy(entries, ({ to }) =>
-        to.every(isRemoved) ? 'whole' : 'partial',
+      const { whole = [], partial = [] } = Object.groupBy(entries, ({ to, kept }) =>
+        [...to, ...(kept?.to ?? [])].every(isRemoved) ? 'whole' : 'partial',
       );
       const ids = [...whole, ...partial].map(({ id }) => id);
       const results = [
@@ -491,7 +520,7 @@ export class QueueControl {
     for await (const page of this.#jobPages(filter, scan)) {
       const wanted = page.filter((job) => states.includes(stateOf(job, now)));
       const { jobs, contents } = await withPayloads(this.#jobs.admin, wanted);
-      const entries = await this.#entriesOf(jobs, contents, now, choiceOf(filter));
+      const entries = await this.#entriesOf(jobs, contents, now, filter);
       yield entries.filter((entry, at) => {
         // The login of a damaged message is unknown.
         if (filter.login !== undefined && contents[at] === null) return false;
@@ -536,16 +565,17 @@ export class QueueControl {
     jobs: readonly JobSummary[],
     contents: readonly (MailPayload | null)[],
     now: number,
-    choice: ResendChoice = 'filter',
+    filter: MailFilter = {},
   ): Promise<MailEntry[]> {
     const failed = jobs.filter((_, at) => contents[at]?.failures?.length).map(({ id }) => id);
     const copies = new Map(
       (await this.#kept.copiesOf(failed)).map((copy, at) => [failed[at], copy]),
     );
+    const isSearched = filter.to === undefined ? undefined : recipientMatcher(filter.to);
     return jobs.map((job, at) =>
       withKept(
-        entryOf(job, contents[at] ?? null, now),
-        resendableBatches(copies.get(job.id), contents[at], choice),
+        entryOf(job, contents[at] ?? null, now, isSearched),
+        resendableBatches(copies.get(job.id), contents[at], choiceOf(filter)),
       ),
     );
   }
@@ -592,15 +622,30 @@ function stateOf({ place, at }: JobSummary, now: number): MailState {
   return TO_MAIL_STATE[place === 'delayed' && (at ?? 0) <= now ? 'ready' : place];
 }
 
-function entryOf(job: JobSummary, content: MailPayload | null, now: number): MailEntry {
-  const { id, tries, at, reason } = job;
+function entryOf(
+  job: JobSummary,
+  content: MailPayload | null,
+  now: number,
+  isSearched?: (to: string) => boolean,
+): MailEntry {
+  const { id, tries, at } = job;
   const { envelope, sizeBytes = 0, receivedAt = 0, user = '' } = content?.facts ?? {};
   const { from = '', to: pending = [] } = envelope ?? {};
   const failures = job.place === 'dead' ? (content?.failures ?? []) : [];
   const to = failures.length > 0 ? failures.map((failure) => failure.to) : pending;
+  const hasOthers = isSearched !== undefined && failures.length > 0 && !to.every(isSearched);
+  const reason = (hasOthers && failureReason(content, to.filter(isSearched))) || job.reason;
   const rest = { user, bytes: sizeBytes, receivedAt, attempts: tries, at };
   const damage = content === null ? 'its data in the store is missing or damaged' : reason;
   return { id, state: stateOf(job, now), from, to, ...rest, reason: damage };
+}
+
+/** Why the first of these recipients has failed. */
+function failureReason(
+  content: MailPayload | null | undefined,
+  [first]: readonly string[],
+): string | undefined {
+  return content?.failures.find(({ to }) => to === first)?.reason;
 }
 
 function withKept(entry: MailEntry, batches: readonly KeptBatch[]): MailEntry {

@@ -9,6 +9,7 @@ import { entropyOf, type JobStore } from '../../client/jobs/store.js';
 import type { Clock } from '../../platform/time/clock.js';
 import { encodeEvent } from '../history/events.js';
 import { QueueLayout } from '../queue-layout.js';
+import type { BodyStore } from './bodies.js';
 import { baseEvent } from './entry-events.js';
 import type { KeptMail } from './kept-mail.js';
 import * as lua from './lua/texts.js';
@@ -31,12 +32,14 @@ export class RecipientRemoval {
   readonly #steps: QueueSteps;
   readonly #jobs: Pick<QueueView, 'get'>;
   readonly #kept: KeptMail;
+  readonly #bodies: BodyStore;
 
   constructor(
     store: JobStore,
     options: RemovalOptions,
     jobs: Pick<QueueView, 'get'>,
     kept: KeptMail,
+    bodies: BodyStore,
   ) {
     this.#store = store;
     this.#clock = options.clock;
@@ -44,11 +47,13 @@ export class RecipientRemoval {
     this.#steps = new QueueSteps(store, this.#layout.messages, options.clock, options);
     this.#jobs = jobs;
     this.#kept = kept;
+    this.#bodies = bodies;
   }
 
   /**
    * False unless the message had such recipients and others too. Also false during an attempt,
    * whose outcome would bring the recipients back, and if the job is in none of the given `states`.
+   * If only failed recipients remain, the message fails, so that they can still be resent.
    */
   async remove(
     id: string,
@@ -62,7 +67,8 @@ export class RecipientRemoval {
     const isFailed = job.place === 'dead' && failures.length > 0;
     const listed = isFailed ? failures.map(({ to }) => to) : facts.envelope.to;
     const removed = listed.filter(isRemoved);
-    if (removed.length === 0 || removed.length === listed.length) return false;
+    const isLast = removed.length === listed.length;
+    if (removed.length === 0 || (isLast && (isFailed || failures.length === 0))) return false;
     // The copies go first: afterwards, a repeated command would no longer find the message.
     if (isFailed) await this.#releaseKept(id, content, isRemoved);
     const rest = facts.envelope.to.filter((to) => !isRemoved(to));
@@ -73,7 +79,12 @@ export class RecipientRemoval {
     };
     const recorded = facts.isInHistory && !isFailed ? removed : [];
     const events = recorded.map((to) => encodeEvent(baseEvent('deleted', id, facts, to)));
-    return this.#replace(job, payload, events, states);
+    if (!isLast) return this.#replace(job, payload, events, states);
+    // A failed message has no body besides its kept copy.
+    const reason = failures.at(-1)!.reason.replace(/\s+/g, ' ');
+    if (!(await this.#replace(job, { facts, failures }, events, states, reason))) return false;
+    await this.#bodies.releaseDeleted([id]);
+    return true;
   }
 
   async #replace(
@@ -81,9 +92,11 @@ export class RecipientRemoval {
     payload: MailPayload,
     events: readonly string[],
     states: readonly JobState[] = [],
+    failure?: string,
   ) {
     const digest = hash('sha1', payloadText, 'hex');
     const args = [states.join(' '), digest, JSON.stringify(payload)];
+    if (failure !== undefined) args.push(failure);
     const keys = [this.#layout.messages.job(id)];
     return (await this.#steps.run(replacePayload, args, keys, [{ id, [JOURNAL]: events }])) === '1';
   }

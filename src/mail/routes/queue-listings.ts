@@ -9,6 +9,7 @@ import type {
   DestinationOverview,
   DestinationPage,
   DomainPage,
+  MailEntry,
   MailPage,
   MailState,
 } from '../queue/mail-entry.js';
@@ -57,10 +58,16 @@ export async function summarize(
   return { ...counted, ...scan?.continuation };
 }
 
+/** Partly failed messages belong to the first page of the failed ones. */
+export function beginsFailedList({ states }: MailFilter, { cursor }: ScanRange): boolean {
+  return cursor === undefined && states?.includes('failed') === true;
+}
+
 /** The cached listings of one node. */
 export class QueueListings {
   /** An LRU cache of listings, by query. */
   readonly #listCache = new BoundedMap<CachedValue<Listing>>(CACHED_LISTS_MAX);
+  readonly #partlyFailedCache = new BoundedMap<CachedValue<MailEntry[]>>(CACHED_LISTS_MAX);
   readonly #overviewCache = new BoundedMap<CachedValue<DestinationOverview>>(CACHED_LISTS_MAX);
   /** Counts changes made through this node. Each change invalidates the cached listings. */
   #changeCount = 0;
@@ -86,6 +93,27 @@ export class QueueListings {
       return { total, counts, messages: await control.next(states, limit), is_partial: true };
     }
     return { ...(await this.#cachedList(call, filter, limit, {})), total, counts };
+  }
+
+  /** Counts the partly failed messages as failed too, and lists them before the failed ones. */
+  async withPartlyFailed(
+    call: MailCall<ScanRange>,
+    filter: MailFilter,
+    limit: number,
+    page: MailPage,
+  ): Promise<MailPage> {
+    const { states: _, ...search } = filter;
+    const make = async (): Promise<MailEntry[]> => (await readQueue(call)).partlyFailed(search);
+    const found = await this.#cached(this.#partlyFailedCache, call, [search], make);
+    // A cached entry may have failed as a whole since.
+    const failed = new Set(
+      page.messages.flatMap(({ id, state }) => (state === 'failed' ? id : [])),
+    );
+    const partly = found.filter(({ id }) => !failed.has(id));
+    const counts = { ...page.counts, failed: page.counts.failed + partly.length };
+    if (!beginsFailedList(filter, call.input)) return { ...page, counts };
+    const messages = [...partly, ...page.messages].slice(0, limit);
+    return { ...page, counts, messages, total: page.total + partly.length };
   }
 
   async destinations(call: MailCall, limit: number): Promise<DestinationPage> {

@@ -30,7 +30,7 @@ import {
 } from '../queue/queue-control.js';
 import { QueueScan } from '../queue/queue-scan.js';
 import { namespace, refusedLogin } from './fields.js';
-import { type QueueListings, readQueue, summarize } from './queue-listings.js';
+import { beginsFailedList, type QueueListings, readQueue, summarize } from './queue-listings.js';
 
 const filterShape = { namespace, ...filterFields };
 const scanShape = {
@@ -42,6 +42,10 @@ const scanShape = {
     .describe('Examines about this many messages instead of the whole queue'),
   cursor: cursorSchema,
 };
+const partlyFailedField = z
+  .literal('true')
+  .optional()
+  .describe('The state failed includes resendable recipients of messages that still wait');
 const QUEUE_PATH = '/v1/mail/queue';
 const readSpec = { method: 'GET', permission: 'hget' } as const;
 const messageInput = z.object({ id: z.string(), namespace, login: loginField });
@@ -65,10 +69,17 @@ function cachedRoutes(listings: QueueListings): Route[] {
         input: z.object({
           ...filterShape,
           ...scanShape,
+          partly_failed: partlyFailedField,
           limit: limitField(100),
         }),
       },
-      (call) => listings.list(call, filterOf(call.input), call.input.limit),
+      async (call) => {
+        const filter = filterOf(call.input);
+        const page = await listings.list(call, filter, call.input.limit);
+        return call.input.partly_failed
+          ? listings.withPartlyFailed(call, filter, call.input.limit, page)
+          : page;
+      },
     ),
   ];
 }
@@ -79,12 +90,16 @@ const readRoutes: readonly Route[] = [
       ...readSpec,
       path: '/v1/mail/ids',
       summary: 'Lists the IDs of queued mail, in parts',
-      input: z.object({ ...filterShape, cursor: cursorSchema }),
+      input: z.object({ ...filterShape, cursor: cursorSchema, partly_failed: partlyFailedField }),
     },
     async (call): Promise<IdPage> => {
       const scan = new QueueScan(IDS_PER_REQUEST_MAX, call.input.cursor);
-      const ids = await (await readQueue(call)).ids(filterOf(call.input), scan);
-      return { ids, ...scan.continuation };
+      const queue = await readQueue(call);
+      const filter = filterOf(call.input);
+      const ids = await queue.ids(filter, scan);
+      const hasPartly = call.input.partly_failed && beginsFailedList(filter, call.input);
+      const partly = hasPartly ? await queue.partlyFailed(filter) : [];
+      return { ids: [...ids, ...partly.map(({ id }) => id)], ...scan.continuation };
     },
   ),
   route(

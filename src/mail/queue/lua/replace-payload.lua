@@ -2,7 +2,8 @@
 --- message is gone, has a running lease, or has changed since the caller read it.
 ---
 --- KEYS  the job
---- ARGV  the states of expected.lua, the SHA-1 of the present payload, and the new payload
+--- ARGV  the states of expected.lua, the SHA-1 of the present payload, and the new payload. With a
+---       one-line reason after them, the message fails.
 --- include ../../../client/jobs/lua/step
 --- include ../../../client/jobs/lua/clock
 --- include ../../../client/jobs/lua/state
@@ -20,7 +21,12 @@ local token = tokenOf(id, job)
 local expiry = token and (call('ZSCORE', LEASED, id) or call('ZSCORE', LEASED, ' ' .. token))
 if expiry and tonumber(expiry) > now then return done('0') end
 -- A frozen node could still record its outcome, with the old recipients.
-if token then
+if ARGV[5] then
+  leave(id, job)
+  job.place, job.reason = 'd', ARGV[5]
+  call('ZADD', DEAD, now, id)
+  settle()
+elseif token then
   leave(id, job)
   job.place = 'w'
   call('ZADD', DELAYED, now, id)
