@@ -35,6 +35,7 @@ export class ApiTransaction {
       ...login.link,
       envelope: newEnvelope(needsUtf8),
       skipsSuppressed: true,
+      allRecipients: this.#pending.map(({ address }) => address),
       tags: email.tags,
       pipelinedRecipients: () => this.#pending.values().map(({ address }) => address),
     });

@@ -35,6 +35,8 @@ export interface ClientLink {
   readonly transactionNumber: number;
   /** A suppressed recipient is accepted and left out, because the client cannot be told. */
   readonly skipsSuppressed?: boolean;
+  /** All recipients of the message, if any refusal stops it for all of them. */
+  readonly allRecipients?: readonly string[];
   /** The client's labels for the events of its message. */
   readonly tags?: Readonly<Record<string, string>> | undefined;
   /** The addresses of the RCPT commands that have arrived directly behind the current command. */

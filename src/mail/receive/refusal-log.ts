@@ -47,8 +47,15 @@ export class RefusalLog {
     };
     logRefused(log, refusal);
     if (verb === 'MAIL' && !envelope.mailFrom) this.#refusedSender = { envelope, refusal };
-    if (admission.isOwn({ client: link.address, user }))
+    if (!admission.isOwn({ client: link.address, user })) return;
+    const others = link.allRecipients?.filter((to) => !refusal.to.includes(to)) ?? [];
+    if (refusal.to.length > 0 || others.length === 0)
       addToHistory(this.#reception, this.#causeOf(refusal));
+    if (others.length > 0) {
+      const cause =
+        verb === 'RCPT' ? `${text} (the reply for ${address} has stopped the message)` : text;
+      addToHistory(this.#reception, { ...refusal, to: others, text: cause });
+    }
   }
 
   /** A client that pipelines names its recipients before it reads that its sender was refused. */

@@ -340,6 +340,10 @@ describe('a batch', () => {
       expect(Number(over.headers?.['retry-after'])).toBeGreaterThan(3_000);
     }
     expect(await acceptedCount()).toBe(32);
+    await resend.emails.send({ ...MAIL, bcc: 'late@example.net' });
+    await eventually('the history finds the refused message by a recipient', async () =>
+      (await rig.cli('queue history --to late@example.net')).out.includes('refused'),
+    );
     expect((await resend.batch.send(numbered(101))).error?.statusCode).toBe(422);
   });
 });
