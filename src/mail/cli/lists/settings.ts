@@ -212,8 +212,9 @@ function differenceLines(before: SettingTexts, after: SettingTexts): string[] {
   });
 }
 
-/** `apply` reads this form back. */
+/** `apply` reads this form back. Without settings it is empty, because no line can follow `{}`. */
 function yamlLines(texts: SettingTexts): string[] {
+  if (Object.keys(texts).length === 0) return [];
   const document = new Document({});
   for (const [path, text] of Object.entries(texts))
     document.setIn(path.split('.'), text.includes('\n') ? text.split('\n') : text);
