@@ -108,7 +108,7 @@ class ApiConnection {
     stop: AbortSignal,
     onOpen: () => void,
   ): AsyncGenerator<{ type: string; data: unknown }> {
-    const url = await members.choose(READ_TIMEOUT_MS);
+    const url = await members.choose();
     const signal = AbortSignal.any([stop, members.left]);
     const answer = await checked(await sendInSession(url, { path }, signal));
     onOpen();

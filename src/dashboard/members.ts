@@ -12,6 +12,8 @@ export const PAGE_URL = new URL('.', location.href).href;
 const HTTP_UNAVAILABLE = 503;
 
 export class NotMemberError extends Error {}
+/** The member is running, but a request has got no answer, as when it waits for other members. */
+export class UnansweredError extends Error {}
 
 class MemberChoice {
   /** A base URL with a trailing slash. */
@@ -31,15 +33,9 @@ class MemberChoice {
     return this.#known?.members ?? [];
   }
 
-  /** Checks that the current member still answers, and fails over if it does not. */
-  async check(): Promise<true> {
-    await this.ask((url, signal) => this.verify(url, signal), READ_TIMEOUT_MS);
-    return true;
-  }
-
-  /** The URL for a request that must not be repeated. */
-  async choose(msMax: number): Promise<string> {
-    await this.ask(async () => {}, msMax);
+  /** The URL of a member that has just answered. Fails over if the current one does not. */
+  async choose(msMax = READ_TIMEOUT_MS): Promise<string> {
+    await this.ask((url, signal) => this.verify(url, signal), msMax);
     return this.#url;
   }
 
@@ -77,7 +73,11 @@ class MemberChoice {
     }
     if (refusal !== undefined) return refusal;
     if (failure instanceof NotMemberError) throw failure;
-    throw new Error(`${this.#known?.node ?? location.host} does not answer`);
+    const node = this.#known?.node ?? location.host;
+    await this.verify(this.#url).catch(() => {
+      throw new Error(`${node} does not answer`);
+    });
+    throw new UnansweredError(`The request got no answer in time, although ${node} is running`);
   }
 
   /** Rejects unless a member of this cluster answers at `url`. Sends no token. */

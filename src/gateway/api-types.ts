@@ -122,6 +122,8 @@ export type ApiHistory = Readonly<
   readonly step: number;
   /** Start of the last sample, as Unix time in seconds. */
   readonly until: number;
+  /** The members that have answered, but lack samples, as after a restart. Absent in 0.13.0. */
+  readonly incomplete?: readonly string[];
 };
 
 export interface QueueList {

@@ -78,6 +78,7 @@ describe.skipIf(!HAS_BROWSER)('the dashboard', { timeout: TIMEOUT_MS }, () => {
   });
   describe('in a confirmation', testConfirmations);
   describe('with selected rows', testSelections);
+  describe('with dead jobs that fail again', testRepeatedFailures);
   describe('in a hold', testHolds);
   describe('in other actions', testOtherActions);
   describe('in a queue', testQueues);
@@ -157,7 +158,7 @@ function testConfirmations(): void {
     await page.getByText('This deletes 3 jobs').waitFor();
     const later = await add(queue, 2);
     await confirm();
-    await page.getByText('The queue stays, because it has other jobs now.').waitFor();
+    await page.getByText('The queue stays, because some jobs are new or have changed.').waitFor();
     expect(await idsIn(queue, 'ready')).toEqual(later.sort());
   });
 
@@ -184,7 +185,7 @@ function testConfirmations(): void {
     await page.getByLabel(`Select ${id}`).check();
     await button(page, 'Delete 1').waitFor();
     await queue.admin.remove([id!]);
-    await page.getByText('The selected rows have left this list.').waitFor();
+    await page.getByText('The selected rows have changed or left this list.').waitFor();
     expect(await button(page, 'Delete 0').isDisabled()).toBe(true);
     expect(await button(page, 'Delete all').count()).toBe(0);
     await button(page, 'Clear the selection').click();
@@ -243,6 +244,78 @@ function testSelections(): void {
     expect(await queue.admin.get(id!)).toMatchObject({
       payload: { facts: { envelope: { to: ['bob@to.test'] } } },
     });
+  });
+}
+
+function testRepeatedFailures(): void {
+  async function failAgain(queue: JobQueue, id: string): Promise<void> {
+    await queue.admin.retry([id]);
+    for (const job of await queue.lease()) await queue.nack(job, { reason: 'a new error' });
+  }
+
+  async function withDeadJobs(name: string, count: number) {
+    const queue = queueNamed(name);
+    const ids = await add(queue, count, { attempts: 1 });
+    await kill(queue, count);
+    return { queue, ids, page: await open(store, `jobs?queue=${name}&state=dead`) };
+  }
+
+  it.each([
+    ['Delete', '2', 'deleted'],
+    ['Delete', 'all', 'deleted'],
+    ['Move', 'all', 'moved'],
+  ])('spares them in "%s %s"', async (verb, which, done) => {
+    const { queue, ids, page } = await withDeadJobs(`${verb}-${which}`, 2);
+    if (which !== 'all') await page.getByLabel('Select all').check();
+    const confirm = await ask(page, `${verb} ${which}`, `${verb} 2 jobs`);
+    if (verb === 'Move') await page.getByLabel('Queue', { exact: true }).fill('elsewhere');
+    await failAgain(queue, ids[0]!);
+    await confirm();
+    await page.getByText(new RegExp(`^\\d jobs? ${done}`)).waitFor();
+    expect(await idsIn(queue, 'dead')).toEqual([ids[0]]);
+  });
+
+  it('drops them from the selection', async () => {
+    const { queue, ids, page } = await withDeadJobs('unread', 2);
+    await page.getByLabel('Select all').check();
+    await failAgain(queue, ids[0]!);
+    await page.getByText('a new error').waitFor();
+    expect(await page.getByLabel(`Select ${ids[0]}`).isChecked()).toBe(false);
+    expect(await button(page, 'Delete 1').count()).toBe(1);
+  });
+
+  it('spares them, and retried ones, in "Delete queue"', async () => {
+    const { queue, ids, page } = await withDeadJobs('revived', 3);
+    const confirm = await ask(page, 'Delete queue', 'Delete revived');
+    await failAgain(queue, ids[0]!);
+    await queue.admin.retry([ids[1]!]);
+    await confirm();
+    await page.getByText(/The queue stays|revived was deleted/).waitFor();
+    expect([await idsIn(queue, 'dead'), await idsIn(queue, 'ready')]).toEqual([[ids[0]], [ids[1]]]);
+  });
+
+  it('deletes a queue with jobs in every state, while a worker takes one', async () => {
+    const { queue, page } = await withDeadJobs('mixed', 1);
+    await queue.admin.hold(await add(queue, 1));
+    await add(queue, 1, { delayMs: 3_600_000 });
+    await add(queue, 2, { children: [{ payload: 1 }] });
+    const confirm = await ask(page, 'Delete queue', 'Delete mixed');
+    expect(await queue.lease()).toHaveLength(1);
+    await confirm();
+    await page.getByText('mixed was deleted.').waitFor();
+  });
+
+  it('deletes dead jobs through a member of 0.13.0', async () => {
+    const { queue, page } = await withDeadJobs('upgrading', 1);
+    const json = { error: 'unknown fields: failed_until; nothing was changed' };
+    await page.route('**/delete', (route) =>
+      'failed_until' in route.request().postDataJSON()
+        ? route.fulfill({ status: 400, json })
+        : route.continue(),
+    );
+    await (await ask(page, 'Delete all', 'Delete 1 job'))();
+    await page.getByText('1 job deleted.').waitFor();
+    expect(await idsIn(queue, 'dead')).toEqual([]);
   });
 }
 
@@ -307,13 +380,16 @@ function testOtherActions(): void {
       { max: 5, perMs: 3_600_000 },
       { max: 20, perMs: 86_400_000 },
     ];
-    await new RateLimiter(new RedisJobStore(redis), 'api', { limits }).take('ann');
+    const limiter = new RateLimiter(new RedisJobStore(redis), 'api', { limits });
+    await limiter.take('ann');
     await expect.poll(() => redis.exists('helios:limits:{api}:_rules')).toBe(1);
     const page = await open(store, 'mail/limits?limit=api&who=ann');
     await page.getByRole('row', { name: '5 per 1h' }).getByRole('button').click();
     await page.getByRole('dialog').locator('[type=submit]').click();
     await page.getByText('0 of 5').waitFor();
     expect(await page.getByRole('row', { name: '20 per 24h' }).innerText()).toContain('1 of 20');
+    await limiter.take('ann');
+    await page.getByText('2 of 20').waitFor();
   });
 
   it('finds and resets a key that really ends in a space', async () => {

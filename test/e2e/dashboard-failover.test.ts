@@ -152,6 +152,55 @@ describe.skipIf(!HAS_BROWSER)('the dashboard', () => {
     await alias.waitForURL(`${urlOf(others[0])}#/cluster`);
   });
 
+  it('sends an action to a member that answers, and lets the user leave one that waits', async () => {
+    const [own] = cluster.daemons as [Daemon];
+    const page = await openLoggedIn(`${urlOf(own)}#/jobs?queue=frozen`);
+    const addJob = () => page.getByRole('button', { name: 'Add a job' }).click();
+    await addJob();
+    await page.getByLabel('Payload').fill('1');
+    freeze(own);
+    await page.getByRole('button', { name: 'Add', exact: true }).click();
+    await page.getByText('1 job added.').waitFor();
+
+    const answer = Promise.withResolvers<void>();
+    await page.route('**/enqueue', (route) => answer.promise.then(() => route.abort()));
+    await addJob();
+    await page.getByLabel('Payload').fill('2');
+    await page.getByRole('button', { name: 'Add', exact: true }).click();
+    await page.getByRole('progressbar').waitFor();
+    await page.keyboard.press('Escape');
+    await page.getByRole('dialog').waitFor({ state: 'hidden' });
+    answer.resolve();
+    await page.getByRole('dialog').getByText('The action may still complete').waitFor();
+    expect(await page.getByLabel('Payload').inputValue()).toBe('2');
+  });
+
+  it('blames the lost quorum, and never the only healthy node', async () => {
+    const [own, killed, frozen] = cluster.daemons as [Daemon, Daemon, Daemon];
+    const overview = await openLoggedIn(urlOf(own));
+    const healthy = await (await overview.waitForResponse('**/v1/diagnosis')).json();
+    const queue = await openLoggedIn(`${urlOf(own)}#/jobs?queue=frozen`);
+    await queue.locator('#jobs').waitFor();
+    await queue.evaluate(`window.texts = new Set();
+      new MutationObserver(() => texts.add(document.body.textContent))
+        .observe(document.body, { subtree: true, childList: true, characterData: true })`);
+    // A survey that began before the failures ends after them.
+    await overview.route('**/v1/diagnosis', (route) => route.fulfill({ json: healthy }));
+    await killed.kill();
+    freeze(frozen);
+    onTestFinished(async () => {
+      frozen.resume();
+      await killed.start();
+    });
+    await queue.getByText('The cluster has no quorum.').first().waitFor();
+    expect(await queue.evaluate('[...texts].join()')).not.toContain(`${own.id} does not answer`);
+    await summary(overview, 'No leader');
+    await overview.waitForResponse('**/v1/diagnosis');
+    expect(await overview.locator('.stale-note ~ .headlines').count()).toBe(1);
+    await overview.reload();
+    await overview.getByText(/^Incomplete: figures of \S+ and \S+ are missing/).waitFor();
+  });
+
   it('logs out without a quorum, revokes the session later, and follows a login link', async () => {
     const [own, ...others] = cluster.daemons as [Daemon, Daemon, Daemon];
     const page = await openLoggedIn(urlOf(own));

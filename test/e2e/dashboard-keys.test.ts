@@ -14,8 +14,8 @@ import {
 } from '../harness/browser.js';
 import type { Daemon } from '../harness/daemon.js';
 import { FREE_HTTP_PORT, httpPort } from '../harness/http-api.js';
-import { RespClient } from '../harness/resp-client.js';
-import { ShardNodes } from '../harness/shards.js';
+import { ask, RespClient } from '../harness/resp-client.js';
+import { addressOf, call, ShardNodes } from '../harness/shards.js';
 import { eventually } from '../harness/waiting.js';
 
 const MARKUP = '<img/src=x>';
@@ -153,6 +153,61 @@ describe.skipIf(!HAS_BROWSER)('the Keys and Activity views', () => {
     await run('EXPIREAT cart[1] 4118000000');
     await page.reload();
     await drawer.getByText(/Jun 2100 \d/).waitFor();
+  });
+
+  it('deletes a busy key, but not a key that has been replaced', async () => {
+    await run('SET busy 1');
+    const { page, drawer } = await openKey('busy');
+    const confirm = page.getByRole('dialog', { name: 'Delete this key?' });
+    const deleteAfter = async (...commands: readonly string[]): Promise<void> => {
+      await drawer.getByRole('button', { name: 'Delete' }).click();
+      for (const command of commands) await run(command);
+      await confirm.getByRole('button', { name: 'Delete' }).click();
+      await page.getByText(/has changed since|The key was deleted/).waitFor();
+    };
+    await deleteAfter('DEL busy', 'RPUSH busy a');
+    expect(await run('EXISTS busy')).toBe(1);
+    await page.keyboard.press('Escape');
+    await drawer.getByText('List', { exact: true }).waitFor();
+    await deleteAfter('RPUSH busy b');
+    expect(await run('EXISTS busy')).toBe(0);
+  });
+
+  it('counts the memory of keys without a separator', async () => {
+    await run('SETRANGE plain 3000000 x');
+    onTestFinished(async () => void (await run('DEL plain')));
+    const page = await logIn('default');
+    await navigate(page, 'Memory');
+    expect(await page.locator('tbody tr').first().innerText()).toMatch(/^Other keys.*\s7\d\.\d%/s);
+  });
+
+  it('keeps the key rules that somebody adds on another shard', async () => {
+    const [owner, other] = await Promise.all([
+      nodes.start('a'),
+      nodes.start('b', {}, [FREE_HTTP_PORT]),
+    ]);
+    expect(await ask(owner.port, `GROUPS ADD ${addressOf(other)}`)).not.toMatch(/^ERR/);
+    const keep = (prefixes: string) => call(owner, ['CONFIG', 'SET', 'kept-prefixes', prefixes]);
+    const kept = async () =>
+      ((await call(owner, ['CONFIG', 'GET', 'kept-prefixes'])) as string[])[1];
+    const { page } = await openPage(browser, `http://127.0.0.1:${httpPort(other)}/#/keys/rules`);
+    onTestFinished(() => page.close());
+    await page.locator('#summary', { hasText: 'Shard' }).waitFor();
+    await page.locator('tbody tr').first().waitFor();
+    const field = page.getByLabel('Kept prefixes');
+    const addRule = async (prefix: string, meanwhile?: () => Promise<unknown>): Promise<void> => {
+      await page.getByRole('button', { name: 'Edit' }).click();
+      await field.fill(`${await field.inputValue()} ${prefix}`);
+      await meanwhile?.();
+      await field.press('Enter');
+      await page.locator('[type=submit]:disabled').waitFor({ state: 'detached' });
+    };
+    await keep('a:');
+    await addRule('b:');
+    expect(await kept()).toBe('a: b:');
+    await addRule('d:', () => keep('a: b: c:'));
+    expect(await kept()).toBe('a: b: c:');
+    await page.getByText('This has changed since it was shown.').waitFor();
   });
 
   it('shows when a hash field expires', async () => {

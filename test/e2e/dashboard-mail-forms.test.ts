@@ -1,10 +1,12 @@
 // Sets up a customer in a real browser: a login, a domain, an override and suppressions.
 
+import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Browser, Page } from 'playwright-core';
 import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
 import { DnsMonitor } from '../../src/mail/lists/dns-monitor.js';
 import type { SmtpNode } from '../../src/mail/node/node.js';
+import type { MailList } from '../../src/mail/queue/mail-entry.js';
 import { silentLogger } from '../../src/observe/logger.js';
 import {
   HAS_BROWSER,
@@ -19,6 +21,7 @@ import { ResendReceiver } from '../harness/resend-receiver.js';
 import { temporaryDirectory } from '../harness/temporary-directory.js';
 import { sendOne } from './smtp/client.js';
 import { ListsRig, SECRET } from './smtp/lists-rig.js';
+import { Provider } from './smtp/provider.js';
 import { emptyStore, removeStore, urlOf } from './smtp/store.js';
 
 const LIMITS = [{ name: 'quota', of: 'messages', by: 'user', max: 10, per: '1h' }];
@@ -194,7 +197,11 @@ describe.skipIf(!HAS_BROWSER)('the mail forms of the dashboard', { timeout: 120_
     await open('Check now', 'example.org');
     await save();
     await page.getByText('Record to publish').first().click();
-    await open('Copy the DKIM record');
+    const copy = page.getByRole('button', { name: 'Copy the DKIM record' });
+    const { x, y, width, height } = (await copy.boundingBox())!;
+    const uncovered = `document.elementFromPoint(${x + width / 2}, ${y + height / 2})?.closest('button')?.title`;
+    expect(await page.evaluate(uncovered)).toBe('Copy');
+    await copy.click();
     expect(await page.evaluate('String(getSelection())')).toMatch(/_domainkey.*DKIM1/);
     await open('Rotate', 'example.org');
     expect(await resultOf()).toContain('switch to the pending key');
@@ -222,7 +229,7 @@ describe.skipIf(!HAS_BROWSER)('the mail forms of the dashboard', { timeout: 120_
     await rig.smtp('logins add shop --senders any');
     await navigate(page, 'Mail', 'Limits');
     await open('Add override', 'messages by user10 per 1h');
-    const who = 'Login, domain or network';
+    const who = 'Login, or @domain of logins';
     const values = { [who]: 'shpo', Maximum: '500', Period: '1d' };
     expect(await refusalOf(values)).toContain('no login matches shpo');
     expect(await refusalOf({ [who]: 'shop', Period: '1 day' })).toBe(
@@ -246,12 +253,108 @@ describe.skipIf(!HAS_BROWSER)('the mail forms of the dashboard', { timeout: 120_
     await page.getByText('No limit has an override').waitFor();
   });
 
+  it('offer what a limit takes, and give advice that works without a configuration file', async () => {
+    const limits = [{ name: 'total', of: 'messages', by: 'cluster', max: 10, per: '1h' }];
+    await rig.reload(node, { limits });
+    await navigate(page, 'Mail', 'Limits');
+    await open('Add override', 'connections by client');
+    await save({ 'IP address or network': '192.0.2.0/24', Maximum: '5' });
+    await open('Add override', 'messages by cluster');
+    await save({ Maximum: '6' });
+    expect(await rig.smtp('overrides')).toMatchObject({
+      overrides: [{ target: '192.0.2.0/24' }, { target: 'all' }],
+    });
+    const file = join(temporaryDirectory(), 'shared.yaml');
+    const { out } = await rig.cli('smtp settings show');
+    writeFileSync(file, `${out}\n${await page.getByText(/^limits: /).textContent()}`);
+    await rig.smtp(`settings apply ${file}`);
+    await page.reload();
+    await row('messages by user').waitFor();
+  });
+
+  it.each([
+    ['Logins', 'Senders', 'logins senders shop example.net'],
+    ['Logins', 'Remove', 'logins rotate shop'],
+    ['Domains', 'Remove', 'domains rotate shop.test'],
+    ['Limits', 'Edit', 'set-limit quota shop 7'],
+    ['Suppressions', 'Remove', 'suppressions remove shop@b.test;suppressions add shop@b.test'],
+  ])('refuse %s > %s after "%s"', async (section, label, change) => {
+    await rig.smtp('logins add shop --senders any');
+    await rig.smtp('set-limit quota shop 5');
+    await rig.smtp('suppressions add shop@b.test');
+    if (section === 'Domains') {
+      rig.publish((await rig.smtp('domains add shop.test')).records);
+      await rig.cli(`smtp domains check --dns ${rig.dns.address}`);
+    }
+    await navigate(page, 'Mail', section);
+    await open(label, 'shop');
+    for (const line of change.split(';')) await rig.smtp(line);
+    const list = () => rig.smtp(section === 'Limits' ? 'overrides' : section.toLowerCase());
+    const before = await list();
+    await submit(['Logins', 'Domains'].includes(section) ? { 'Mail token': token } : {});
+    await page.locator('[type=submit]:disabled').waitFor({ state: 'detached' });
+    expect(await page.getByText('This has changed since it was shown.').count()).toBe(1);
+    expect(await list()).toMatchObject(before);
+  });
+
+  it('show and change only the searched recipient of mail to an MX host', async () => {
+    const mx = await Provider.start((verb, _, line) => {
+      const name = verb === 'RCPT' && /<(\w+)@/.exec(line)![1];
+      if (name === 'dan') return '550 5.7.1 dan is blocked';
+      return name && name !== 'eve' ? `450 4.2.2 ${name} is full` : undefined;
+    }, '127.0.0.2');
+    onTestFinished(() => mx.close());
+    rig.dns.zones['b.test'] = { mx: [[10, 'mx.b.test']] };
+    rig.dns.zones['mx.b.test'] = { addresses: ['127.0.0.2'] };
+    await node.stop();
+    node = await rig.node({ next_hop: { port: mx.port }, queue: { retry_schedule: ['1h'] } });
+    const to = ['ann', 'bob', 'dan', 'eve'].map((name) => `${name}@b.test`);
+    await sendOne(node.smtpPort, { from: 'app@a.test', to });
+    const show = (fragment: string) => page.goto(new URL(`#/mail/${fragment}`, page.url()).href);
+    const listed = async (state: string) => {
+      const { out } = await rig.cli(`--json queue --from app@a.test --state ${state}`);
+      return (JSON.parse(out) as MailList).messages;
+    };
+    const deleteInDrawer = async (address: string): Promise<void> => {
+      await show(`queue?state=deferred&find=${address}`);
+      await page.getByRole('link', { name: new RegExp(`^${address}`) }).click();
+      await open('Delete');
+      await submit();
+      await page.getByText(/^1 message deleted/).waitFor();
+      await open('Close');
+    };
+    await expect
+      .poll(() => listed('deferred'), { timeout: 30_000 })
+      .toMatchObject([{ kept: { to: ['dan@b.test'] } }]);
+    await show('queue?state=failed');
+    await row('dan is blocked').getByRole('link', { name: 'dan@b.test', exact: true }).click();
+    await dialog().getByRole('button', { name: 'Resend' }).waitFor();
+    expect(await dialog().getByRole('button', { name: 'Delete' }).count()).toBe(0);
+    await sendOne(node.smtpPort, { to: ['eve@b.test', 'fay@b.test'] });
+    await show('history');
+    await row('fay@b.test').getByText('fay is full').waitFor();
+    await show('queue?find=ann@b.test');
+    await row('ann is full').waitFor();
+
+    await deleteInDrawer('ann@b.test');
+    expect(await listed('deferred')).toMatchObject([{ to: ['bob@b.test'] }]);
+    await deleteInDrawer('bob@b.test');
+    expect(await listed('failed')).toMatchObject([{ kept: { to: ['dan@b.test'] } }]);
+    mx.script = () => undefined;
+    await show('queue?state=failed&by=from&find=app@a.test');
+    await open('Resend all');
+    await submit();
+    await expect
+      .poll(() => mx.received.flatMap((each) => each.to), { timeout: 30_000 })
+      .toContain('dan@b.test');
+  });
+
   it('say which mail nodes ignore a list', async () => {
     const notice = page.getByText('This list is ignored by');
     const ignoring = { suppressions: { enabled: false }, lists: {} };
     await rig.node(ignoring);
     await navigate(page, 'Mail', 'Suppressions');
-    await notice.getByText('by n2. To use it, set suppressions.enabled').waitFor();
+    await notice.getByText('by n2. Run helios-cli smtp settings show').waitFor();
     await navigate(page, 'Logins');
     await notice.getByText('by n2. To use it, set lists.secret').waitFor();
     await rig.reload(node, { suppressions: { enabled: false } });

@@ -1,9 +1,11 @@
 // Administrative actions on store nodes, each with a confirmation dialog.
 
-import type { Member } from '../../gateway/api-types.js';
+import type { Member, Overview } from '../../gateway/api-types.js';
 import { ACTIONS } from '../actions.js';
+import { asShown } from '../as-shown.js';
 import { confirmAction } from '../components/dialog.js';
 import { api } from '../connection.js';
+import type { Polled } from '../shell/polling.js';
 
 export function makeLeader({ id }: Member): Promise<boolean> {
   return confirmAction({
@@ -25,13 +27,17 @@ export function writeSnapshot({ id, url }: Member): Promise<boolean> {
   });
 }
 
-export function removeNode({ id, role }: Member, voters: number): Promise<boolean> {
+export function removeNode({ id, role }: Member, overview: Polled<Overview>): Promise<boolean> {
+  const { voters } = overview.data!.cluster;
   const remaining = role === 'learner' ? voters : voters - 1;
   return confirmAction({
     title: `Remove ${id}`,
     text: `${id} leaves the cluster and refuses clients. Its files stay. ${faultToleranceText(remaining)}`,
     verb: `Remove ${id}`,
     isDestructive: true,
+    requires: asShown(overview, ({ members }) =>
+      members.map((each) => each.key + each.role).sort(),
+    ),
     run: () => api.change(ACTIONS.removeNode, { id }),
     done: `${id} was removed.`,
   });

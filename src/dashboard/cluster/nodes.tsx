@@ -57,7 +57,7 @@ function Comparison({ overview }: { overview: Overview }) {
             <tr>
               <td />
               {members.map((member) => (
-                <NodeButtons key={member.id} member={member} overview={overview} />
+                <NodeButtons key={member.id} member={member} />
               ))}
             </tr>
           )}
@@ -67,7 +67,8 @@ function Comparison({ overview }: { overview: Overview }) {
   );
 }
 
-function NodeButtons({ member, overview }: { member: Member; overview: Overview }) {
+function NodeButtons({ member }: { member: Member }) {
+  const { overview } = useSession();
   const { id, status, role, url } = member;
   const isDown = status !== 'alive';
   return (
@@ -85,8 +86,8 @@ function NodeButtons({ member, overview }: { member: Member; overview: Overview 
         </Button>
         <Button
           about={id}
-          disabled={overview.members.length === 1}
-          onClick={() => removeNode(member, overview.cluster.voters)}
+          disabled={overview.data?.members.length === 1}
+          onClick={() => removeNode(member, overview)}
         >
           Remove
         </Button>

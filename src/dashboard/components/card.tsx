@@ -2,7 +2,9 @@
 
 import type { ComponentChildren } from 'preact';
 import { hasStatus } from '../connection.js';
+import { UnansweredError } from '../members.js';
 import type { Polled } from '../shell/polling.js';
+import { useSession } from '../shell/session.js';
 import { Icon, type IconName } from './icon.js';
 
 interface CardProps {
@@ -43,12 +45,15 @@ export function Empty({ icon, title, children }: EmptyProps) {
 }
 
 interface LoadedProps<Data> {
-  readonly from: Polled<Data>;
+  readonly from: Pick<Polled<Data>, 'data' | 'error' | 'isStale'>;
   readonly children: (data: Data) => ComponentChildren;
 }
 
 /** Renders its children once the data has arrived, and reports errors. */
 export function Loaded<Data>({ from: { data, error, isStale }, children }: LoadedProps<Data>) {
+  const hasNoQuorum = useSession().overview.data?.cluster.health === 'no_quorum';
+  const isWaiting = error instanceof UnansweredError || hasStatus(error, 503, 504);
+  const problem = hasNoQuorum && isWaiting ? 'The cluster has no quorum.' : error?.message;
   if (hasStatus(error, 403))
     return (
       <Empty icon="lock" title="Access denied">
@@ -66,7 +71,7 @@ export function Loaded<Data>({ from: { data, error, isStale }, children }: Loade
       {(error || isStale) && (
         <p class={isStale ? 'problem stale-note' : 'problem'} role="status">
           {isStale && 'Not up to date: '}
-          {error?.message ?? 'waiting for an answer.'}
+          {problem ?? 'waiting for an answer.'}
         </p>
       )}
       {data !== undefined && children(data)}

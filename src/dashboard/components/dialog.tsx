@@ -2,6 +2,7 @@
 
 import { type ComponentChildren, render } from 'preact';
 import { useLayoutEffect, useRef, useState } from 'preact/hooks';
+import type { Precondition } from '../as-shown.js';
 import { notify } from '../shell/notification.js';
 import { reloadAll } from '../shell/polling.js';
 import { Button } from './controls.js';
@@ -28,6 +29,8 @@ export interface Confirmation {
   readonly verb: string;
   readonly isDestructive?: boolean;
   readonly fields?: readonly Field[];
+  /** Needed if the action overwrites or deletes something, or if `text` relies on a state. */
+  readonly requires?: Precondition | undefined;
   /** Performs the action. If it rejects, the dialog stays open and shows the error. */
   readonly run: (values: Readonly<Record<string, string>>) => Promise<unknown>;
   /** The notification after the action has succeeded. */
@@ -39,17 +42,18 @@ interface ModalProps {
   readonly kind: 'drawer' | 'question';
   /** Undefined if the dialog cannot be dismissed. */
   readonly onClose: (() => void) | undefined;
+  readonly isHidden?: boolean;
   readonly children: ComponentChildren;
 }
 
-function Modal({ title, kind, onClose, children }: ModalProps) {
+function Modal({ title, kind, onClose, isHidden, children }: ModalProps) {
   const ref = useRef<HTMLDialogElement>(null);
   useLayoutEffect(() => {
     const dialog = ref.current!;
-    dialog.showModal();
+    if (!isHidden) dialog.showModal();
     // Closing returns the focus to the element that opened the dialog.
     return () => dialog.close();
-  }, []);
+  }, [isHidden]);
   const cancel = (event: Event): void => {
     event.preventDefault();
     onClose?.();
@@ -129,17 +133,17 @@ export async function showResult(
   ));
 }
 
-/** Without `onEnd`, the dialog cannot be dismissed. */
-export function ConfirmDialog({
-  question,
-  onEnd,
-}: {
-  question: Confirmation;
-  onEnd?: (isDone: boolean) => void;
-}) {
-  const { title, text, verb, fields = [], isDestructive, run, done } = question;
+interface ConfirmDialogProps {
+  readonly question: Confirmation;
+  /** Without it, the dialog cannot be dismissed. */
+  readonly onEnd?: (isDone: boolean) => void;
+}
+
+export function ConfirmDialog({ question, onEnd }: ConfirmDialogProps) {
+  const { title, text, verb, fields = [], isDestructive, requires, run, done } = question;
   const [problem, setProblem] = useState('');
   const [isRunning, setRunning] = useState(false);
+  const [isHidden, setHidden] = useState(false);
   const [hash] = useState(location.hash);
   /** A confirmation belongs to the screen that opened it. */
   const isLeft = (): boolean => onEnd !== undefined && location.hash !== hash;
@@ -156,8 +160,10 @@ export function ConfirmDialog({
     event.preventDefault();
     const values = new FormData(event.currentTarget as HTMLFormElement);
     setRunning(true);
+    setHidden(false);
     setProblem('');
     try {
+      await requires?.();
       await run(Object.fromEntries(values) as Record<string, string>);
       onEnd?.(true);
       if (done !== undefined) notify(done);
@@ -172,9 +178,14 @@ export function ConfirmDialog({
     }
     setRunning(false);
   };
-  const cancel = onEnd && (() => onEnd(false));
+  // A request cannot be taken back. The dialog returns if it fails, and a result is still shown.
+  const hide = (): void => {
+    setHidden(true);
+    notify(`${title}: still waiting for the answer.`);
+  };
+  const cancel = onEnd && (isRunning ? hide : () => onEnd(false));
   return (
-    <Modal title={title} kind="question" onClose={isRunning ? undefined : cancel}>
+    <Modal title={title} kind="question" onClose={cancel} isHidden={isRunning && isHidden}>
       <form onSubmit={submit}>
         <h2>{title}</h2>
         <p>{text}</p>
@@ -185,11 +196,8 @@ export function ConfirmDialog({
           {problem || null}
         </p>
         <div class="toolbar">
-          {cancel && (
-            <Button onClick={cancel} disabled={isRunning}>
-              Cancel
-            </Button>
-          )}
+          {isRunning && <progress aria-label="Waiting for the answer" />}
+          {cancel && <Button onClick={cancel}>{isRunning ? 'Hide' : 'Cancel'}</Button>}
           <button type="submit" class={isDestructive ? 'danger' : 'primary'} disabled={isRunning}>
             {verb}
           </button>

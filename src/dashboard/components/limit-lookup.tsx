@@ -5,7 +5,7 @@ import { ACTIONS } from '../actions.js';
 import { api, hasStatus } from '../connection.js';
 import { count } from '../format.js';
 import { useUrl } from '../shell/navigation.js';
-import { usePoll } from '../shell/polling.js';
+import { SLOW_INTERVAL_MS, usePoll } from '../shell/polling.js';
 import { useSession } from '../shell/session.js';
 import { type UrlParams, withQuery } from '../shell/url.js';
 import { Card, Empty, Loaded } from './card.js';
@@ -51,8 +51,11 @@ export function LimitLookup() {
   const { limit, who = '', prefix } = useUrl().params;
   const query = { name: limit, prefix: prefix || undefined };
   const lookup = limit && who.trim() ? JSON.stringify([query, who]) : null;
-  // A lookup may scan keys, so it is not polled.
-  const found = usePoll(lookup, () => lookUp(query, who), { everyMs: 0 });
+  // The lookup of an unknown limit scans all keys.
+  const found = usePoll(lookup, () => lookUp(query, who), {
+    everyMs: SLOW_INTERVAL_MS,
+    stopsIfMissing: true,
+  });
   const resetButton = (usage: LimitUsage & { asked: string }) => {
     const { name, source, by, rule, used, locked_until, asked: key } = usage;
     const reset = (): Promise<boolean> =>

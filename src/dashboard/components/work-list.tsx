@@ -25,15 +25,28 @@ export interface SeenAs {
   readonly filter: SearchFilter;
   /** True if the operator chose the items one by one. */
   readonly isSelection: boolean;
+  /** An item that has failed after this time has an error that the operator has not seen. */
+  readonly failedUntil?: number | undefined;
 }
 
-/** Lists the IDs of all items that match the search, in these states. */
-type IdLister = (states: readonly string[]) => Promise<readonly string[]>;
+/** An item as its row or its drawer shows it. */
+interface ShownItem {
+  readonly id: string;
+  readonly state: string;
+  readonly failedAt?: number | undefined;
+}
+
+export interface CountedItems extends Pick<SeenAs, 'failedUntil'> {
+  readonly ids: readonly string[];
+}
+
+/** Lists all items that match the search, in these states. */
+type ItemCounter = (states: readonly string[]) => Promise<CountedItems>;
 
 /** Selected items, or a tab, whose items are counted before the confirmation. */
 type ActionTarget = { readonly filter: SearchFilter } & (
-  | { readonly items: readonly { readonly id: string; readonly state: string }[] }
-  | { readonly listIds: IdLister }
+  | { readonly items: readonly ShownItem[] }
+  | { readonly countAll: ItemCounter }
 );
 
 export interface Action extends ResultWords {
@@ -64,10 +77,9 @@ interface WorkListProps<Item> extends ActionsProps {
   readonly id: string;
   readonly tabs: Choices;
   readonly counts: Readonly<Record<string, number>>;
-  readonly listIds: IdLister;
-  readonly items: Polled<readonly Item[]>;
-  /** By default, an item has the state of its tab. */
-  readonly stateOf?: (item: Item) => string;
+  readonly countAll: ItemCounter;
+  readonly items: Pick<Polled<readonly Item[]>, 'data' | 'error' | 'isStale'>;
+  readonly shownAs: (item: Item) => ShownItem;
   readonly filter?: SearchFilter;
   readonly columns: readonly TableColumn<Item>[];
   readonly link: (item: Item) => string;
@@ -77,13 +89,16 @@ interface WorkListProps<Item> extends ActionsProps {
 export function WorkList<Item extends { readonly id: string }>(props: WorkListProps<Item>) {
   const { id, tabs, state, counts, items, filter = {}, columns, link, empty } = props;
   const { mayWrite } = useSession();
-  const [checked, setChecked] = useState<readonly string[]>([]);
-  const selected = (items.data ?? [])
-    .filter((item) => checked.includes(item.id))
-    .map((item) => ({ id: item.id, state: props.stateOf?.(item) ?? state }));
+  const [checked, setChecked] = useState<readonly ShownItem[]>([]);
+  const rows = (items.data ?? []).map(props.shownAs);
+  const selected = rows.filter((row) =>
+    checked.some((each) => each.id === row.id && each.failedAt === row.failedAt),
+  );
+  const select = (keys: readonly string[]) =>
+    setChecked(rows.filter((row) => keys.includes(row.id)));
   const ids = selected.map((item) => item.id);
   const total = counts[state] ?? 0;
-  const wholeTab = { filter, listIds: props.listIds };
+  const wholeTab = { filter, countAll: props.countAll };
   // A selection whose rows have left the list must not turn into the whole tab.
   const hasSelection = checked.length > 0;
   const switchTab = (next: string): void => {
@@ -116,19 +131,25 @@ export function WorkList<Item extends { readonly id: string }>(props: WorkListPr
             keyOf={(item) => item.id}
             link={link}
             empty={empty}
-            selection={mayWrite && { keys: ids, onChange: setChecked }}
+            selection={mayWrite && { keys: ids, onChange: select }}
           />
         )}
       </Loaded>
       {hasSelection && ids.length === 0 && (
         <div class="toolbar">
-          <span class="quiet">The selected rows have left this list.</span>
+          <span class="quiet">The selected rows have changed or left this list.</span>
           <Button onClick={() => setChecked([])}>Clear the selection</Button>
         </div>
       )}
       <ShowMore total={total} />
     </div>
   );
+}
+
+function countSelected(items: readonly ShownItem[]): CountedItems {
+  const times = items.flatMap(({ failedAt }) => failedAt ?? []);
+  const failedUntil = times.length > 0 ? Math.max(...times) : undefined;
+  return { ids: items.map(({ id }) => id), failedUntil };
 }
 
 interface ActionButtonsProps extends ActionsProps {
@@ -142,15 +163,13 @@ function ActionButtons({ noun, actions, state, target, showsCounts, onDone }: Ac
   if (!useSession().mayWrite) return null;
   const statesFor = ({ states }: Action) =>
     state.split(',').filter((each) => states.includes(each));
-  const selectedFor = (states: readonly string[]): string[] =>
-    'items' in target
-      ? target.items.filter((item) => states.includes(item.state)).map(({ id }) => id)
-      : [];
+  const selectedFor = (states: readonly string[]): ShownItem[] =>
+    'items' in target ? target.items.filter((item) => states.includes(item.state)) : [];
   /** Groups the IDs by the states in which the operator sees them. */
   const groupsIn = async (states: readonly string[]) =>
     'items' in target
-      ? states.map((each) => ({ states: [each], ids: selectedFor([each]) }))
-      : [{ states, ids: await target.listIds(states) }];
+      ? states.map((each) => ({ states: [each], ...countSelected(selectedFor([each])) }))
+      : [{ states, ...(await target.countAll(states)) }];
   const start = async (action: Action): Promise<void> => {
     const { verb, text, run } = action;
     const { filter } = target;
@@ -168,8 +187,8 @@ function ActionButtons({ noun, actions, state, target, showsCounts, onDone }: Ac
       fields,
       async run(values) {
         let changed = 0;
-        for (const { states, ids } of groups) {
-          const seen = { states, filter, isSelection: 'items' in target };
+        for (const { states, ids, failedUntil } of groups) {
+          const seen = { states, filter, failedUntil, isSelection: 'items' in target };
           changed += await changeInBatches(ids, (batch) => run(batch, seen, values));
         }
         onDone(resultText(changed, total, noun, action));
@@ -195,10 +214,11 @@ function ActionButtons({ noun, actions, state, target, showsCounts, onDone }: Ac
 interface WorkDrawerProps<Details> {
   /** Also the URL parameter that holds the ID. */
   readonly noun: string;
-  readonly id: string;
   readonly title: string;
   readonly details: Polled<Details>;
-  readonly stateOf: (details: Details) => string;
+  readonly shownAs: (details: Details) => ShownItem;
+  /** The search of the list from which the item was opened. It limits the actions here too. */
+  readonly filter?: SearchFilter;
   readonly actionsOf: (details: Details) => readonly Action[];
   /** Shown beside the actions. */
   readonly buttons: (details: Details) => ComponentChildren;
@@ -208,7 +228,7 @@ interface WorkDrawerProps<Details> {
 }
 
 export function WorkDrawer<Details>(props: WorkDrawerProps<Details>) {
-  const { noun, id, title, details, stateOf, actionsOf, buttons, gone, children } = props;
+  const { noun, title, details, shownAs, filter = {}, actionsOf, buttons, gone, children } = props;
   const [result, setResult] = useState('');
   const content = (data: Details) => (
     <>
@@ -216,8 +236,8 @@ export function WorkDrawer<Details>(props: WorkDrawerProps<Details>) {
         <ActionButtons
           noun={noun}
           actions={actionsOf(data)}
-          state={stateOf(data)}
-          target={{ filter: {}, items: [{ id, state: stateOf(data) }] }}
+          state={shownAs(data).state}
+          target={{ filter, items: [shownAs(data)] }}
           onDone={setResult}
         />
         {buttons(data)}

@@ -17,8 +17,14 @@ export const STATE_TABS: readonly (readonly [ApiJobState, string])[] = [
 ];
 
 function change(queue: string, route: ActionRoute): Action['run'] {
-  return (ids, { states }, values) =>
-    changeJobs(route, { queue, job_ids: ids, place: states[0], ...values });
+  return (ids, { states, failedUntil }, values) =>
+    changeJobs(route, {
+      queue,
+      job_ids: ids,
+      place: states[0],
+      failed_until: failedUntil,
+      ...values,
+    });
 }
 
 async function moveFields(): Promise<Field[]> {
@@ -68,7 +74,7 @@ export function jobActions(queue: string): readonly Action[] {
       text: 'They start over in another queue.',
       done: 'moved',
       skips:
-        'gone or in another state by now, damaged, awaited, part of a flow, or the ID is taken in that queue',
+        'gone, failed again or in another state by now, damaged, awaited, part of a flow, or the ID is taken in that queue',
       fields: moveFields,
     },
     {
@@ -77,7 +83,7 @@ export function jobActions(queue: string): readonly Action[] {
       run: change(queue, ACTIONS.deleteJobs),
       text: 'They are deleted permanently, with the child jobs that only they need. Running jobs are not interrupted.',
       done: 'deleted',
-      skips: 'gone, or in another state by now',
+      skips: 'gone, failed again, or in another state by now',
     },
   ];
 }

@@ -2,7 +2,9 @@
 
 import type { ApiJob, ApiJobState, Queue, QueueList } from '../../gateway/api-types.js';
 import { ACTIONS, type ActionRoute } from '../actions.js';
+import type { Precondition } from '../as-shown.js';
 import { confirmAction, optionalNumber } from '../components/dialog.js';
+import type { CountedItems } from '../components/work-list.js';
 import { api, hasStatus } from '../connection.js';
 import {
   changeInBatches,
@@ -11,7 +13,7 @@ import {
   type ResultWords,
   resultText,
 } from '../counted.js';
-import { pluralize } from '../format.js';
+import { pluralize, sum } from '../format.js';
 import { RawPayload } from '../payload.js';
 import { notify } from '../shell/notification.js';
 
@@ -21,7 +23,7 @@ export const RETRY_TEXT =
   'Their attempts are reset, and they run as soon as a worker is free. Fix the cause of the failure first.';
 export const RETRY_WORDS: ResultWords = {
   done: 'run again',
-  skips: 'no longer dead, or a child job has failed',
+  skips: 'no longer dead, failed again, or a child job has failed',
 };
 const COPY_TEXT =
   'It gets the group, headers and attempt limit of the original, but not its parts or child jobs.';
@@ -38,63 +40,68 @@ export async function listQueues(limit: number): Promise<readonly Queue[]> {
   return (await api.get<QueueList>(`v1/queues/?stats=true&limit=${limit}`, LIST_TIMEOUT_MS)).queues;
 }
 
-/** Without `place`, lists the jobs of all states. */
-export function listJobIds(queue: string, place?: ApiJobState): Promise<string[]> {
-  return listIds(`${queuePath(queue)}/ids`, { place });
+/** For dead jobs, it also tells the time and the reason of the latest failure. */
+export async function countJobs(
+  queue: string,
+  place: ApiJobState,
+): Promise<CountedItems & { readonly reason?: string | undefined }> {
+  const ids = await listIds(`${queuePath(queue)}/ids`, { place });
+  if (place !== 'dead') return { ids };
+  const path = `${queuePath(queue)}/jobs?place=dead&brief=true&newest=true&limit=1`;
+  const [latest] = (await api.get<{ jobs: readonly ApiJob[] }>(path, LIST_TIMEOUT_MS)).jobs;
+  return { ids, failedUntil: latest?.at ?? 0, reason: latest?.reason };
 }
 
 export async function changeJobs(
   route: ActionRoute,
   input: Readonly<Record<string, unknown>>,
 ): Promise<number> {
-  return (await api.change<{ count: number }>(route, input)).count;
-}
-
-/** Takes the IDs by queue, and reports the result. */
-async function retryJobs(dead: ReadonlyMap<string, readonly string[]>): Promise<void> {
-  let changed = 0;
-  for (const [queue, ids] of dead) {
-    changed += await changeInBatches(ids, (batch) =>
-      changeJobs(ACTIONS.runJobs, { queue, job_ids: batch, place: 'dead' }),
-    );
+  try {
+    return (await api.change<{ count: number }>(route, input)).count;
+  } catch (error) {
+    // A member of 0.13.0 refuses this field, and can check only the state.
+    if (!hasStatus(error, 400) || !/unknown fields: failed_until;/.test(String(error))) throw error;
+    return changeJobs(route, { ...input, failed_until: undefined });
   }
-  notify(resultText(changed, [...dead.values()].flat().length, 'job', RETRY_WORDS));
 }
 
-export async function retryDeadJobs({ name }: Queue): Promise<boolean> {
-  const path = `${queuePath(name)}/jobs?place=dead&brief=true&newest=true&limit=1`;
-  const reading = api.get<{ jobs: readonly ApiJob[] }>(path).catch(() => null);
-  const loaded = await countOrReport(Promise.all([listJobIds(name, 'dead'), reading]));
-  if (loaded === null) return false;
-  const [ids, latest] = loaded;
-  const reason = latest?.jobs[0]?.reason;
-  return confirmAction({
-    title: `Retry ${pluralize(ids.length, 'dead job')} of ${name}`,
+/** Changes those of the counted jobs that are still in `place`. */
+function changeCounted(
+  route: ActionRoute,
+  queue: string,
+  place: ApiJobState,
+  { ids, failedUntil }: CountedItems,
+): Promise<number> {
+  return changeInBatches(ids, (batch) =>
+    changeJobs(route, { queue, job_ids: batch, place, failed_until: failedUntil }),
+  );
+}
+
+/** Without `name`, counts the dead jobs of all queues. */
+async function countDeadJobs(name?: string) {
+  const failing = name ? [{ name }] : (await listQueues(RETRY_QUEUES_MAX)).filter(({ dlq }) => dlq);
+  const counted = [];
+  for (const { name: queue } of failing)
+    counted.push({ queue, ...(await countJobs(queue, 'dead')) });
+  return counted;
+}
+
+/** Without `name`, covers all queues. */
+export async function retryDeadJobs(name?: string): Promise<void> {
+  const queues = await countOrReport(countDeadJobs(name));
+  if (queues === null) return;
+  const total = sum(queues.map(({ ids }) => ids.length));
+  const reason = name && queues[0]?.reason;
+  await confirmAction({
+    title: `Retry ${pluralize(total, 'dead job')} of ${name ?? pluralize(queues.length, 'queue')}`,
     text: reason ? `The last one failed with "${reason}". ${RETRY_TEXT}` : RETRY_TEXT,
     verb: 'Retry',
-    run: () => retryJobs(new Map([[name, ids]])),
-  });
-}
-
-/** The IDs of the dead jobs, by queue. */
-async function listAllDeadJobs(): Promise<Map<string, string[]>> {
-  const dead = new Map<string, string[]>();
-  for (const { name, dlq } of await listQueues(RETRY_QUEUES_MAX)) {
-    if (dlq > 0) dead.set(name, await listJobIds(name, 'dead'));
-  }
-  return dead;
-}
-
-export async function retryAllQueues(): Promise<boolean> {
-  const dead = await countOrReport(listAllDeadJobs());
-  if (dead === null) return false;
-  const queues = dead.size;
-  const jobs = [...dead.values()].reduce((sum, ids) => sum + ids.length, 0);
-  return confirmAction({
-    title: `Retry ${pluralize(jobs, 'dead job')} of ${pluralize(queues, 'queue')}`,
-    text: RETRY_TEXT,
-    verb: 'Retry',
-    run: () => retryJobs(dead),
+    async run() {
+      let changed = 0;
+      for (const jobs of queues)
+        changed += await changeCounted(ACTIONS.runJobs, jobs.queue, 'dead', jobs);
+      notify(resultText(changed, total, 'job', RETRY_WORDS));
+    },
   });
 }
 
@@ -115,30 +122,49 @@ export function togglePause({ name, paused }: Queue): Promise<boolean> {
   });
 }
 
-async function deleteWithJobs(queue: string, ids: readonly string[]): Promise<void> {
-  await changeInBatches(ids, (batch) => changeJobs(ACTIONS.deleteJobs, { queue, job_ids: batch }));
+/** Jobs move between the active states by themselves, so those are counted together. */
+async function countQueue(queue: string) {
+  const [dead, held] = await Promise.all([countJobs(queue, 'dead'), countJobs(queue, 'held')]);
+  const resting = new Set([...dead.ids, ...held.ids]);
+  const all = await listIds(`${queuePath(queue)}/ids`);
+  const active = { ids: all.filter((id) => !resting.has(id)) };
+  // Parents are held, and go first: the deletion of a child would make its parent dead.
+  const byState = { held, dead, ready: active, leased: active, delayed: active };
+  return { total: all.length, byState };
+}
+
+async function deleteWithJobs(queue: string, byState: Record<ApiJobState, CountedItems>) {
+  for (const [place, jobs] of Object.entries(byState))
+    await changeCounted(ACTIONS.deleteJobs, queue, place as ApiJobState, jobs);
   await api.change(ACTIONS.deleteQueue, { queue, only_empty: 'true' }).catch((error: unknown) => {
     if (!hasStatus(error, 409)) throw error;
     throw new Error(
-      'The counted jobs were deleted. The queue stays, because it has other jobs now.',
+      'The queue stays, because some jobs are new or have changed. The others were deleted.',
     );
   });
 }
 
-export async function deleteQueue({ name, problem }: Queue): Promise<boolean> {
-  const isUsable = problem === undefined;
-  const ids = isUsable ? await countOrReport(listJobIds(name)) : [];
-  if (ids === null) return false;
-  const jobs = pluralize(ids.length, 'job');
+export async function deleteQueue({ name }: Queue): Promise<boolean> {
+  const counted = await countOrReport(countQueue(name));
+  if (counted === null) return false;
   return confirmAction({
     title: `Delete ${name}`,
-    text: isUsable
-      ? `This deletes ${jobs} permanently. Adding a job recreates the queue.`
-      : 'This is not a usable job queue. Keys written by other programs are kept.',
+    text: `This deletes ${pluralize(counted.total, 'job')} permanently. Adding a job recreates the queue.`,
     verb: 'Delete queue',
     isDestructive: true,
-    run: () =>
-      isUsable ? deleteWithJobs(name, ids) : api.change(ACTIONS.deleteQueue, { queue: name }),
+    run: () => deleteWithJobs(name, counted.byState),
+    done: `${name} was deleted.`,
+  });
+}
+
+export function deleteUnusableQueue(name: string, requires: Precondition): Promise<boolean> {
+  return confirmAction({
+    title: `Delete ${name}`,
+    text: 'This is not a usable job queue. Keys written by other programs are kept.',
+    verb: 'Delete queue',
+    isDestructive: true,
+    requires,
+    run: () => api.change(ACTIONS.deleteQueue, { queue: name }),
     done: `${name} was deleted.`,
   });
 }

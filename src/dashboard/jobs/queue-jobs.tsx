@@ -25,9 +25,9 @@ import { linkTo, withQuery } from '../shell/url.js';
 import { jobActions, STATE_TABS } from './job-actions.js';
 import {
   addJob,
+  countJobs,
   deleteQueue,
   type JobDetails,
-  listJobIds,
   queuePath,
   togglePause,
 } from './queue-actions.js';
@@ -42,6 +42,10 @@ interface QueueProps {
 
 function jobCounts({ dlq, ready, inflight, delayed, held }: Queue): Record<ApiJobState, number> {
   return { dead: dlq, ready, leased: inflight, delayed, held };
+}
+
+function shownAs({ id, place, at }: ApiJob) {
+  return { id, state: place, failedAt: place === 'dead' ? (at ?? 0) : undefined };
 }
 
 function stateBadge({ id, place, at }: ApiJob, workers: readonly Worker[]) {
@@ -133,7 +137,8 @@ function JobList({ queue, workers }: QueueProps) {
       columns={columns}
       items={{ ...list, data: list.data?.jobs }}
       actions={jobActions(queue.name)}
-      listIds={() => listJobIds(queue.name, state)}
+      shownAs={shownAs}
+      countAll={() => countJobs(queue.name, state)}
       link={({ id }) => linkWith({ job: id })}
       empty={<Empty icon="jobs" title={`No job is ${state}.`} />}
     />
@@ -150,10 +155,9 @@ function JobDrawer({ id, queue: { name }, workers }: QueueProps & { id: string }
   return (
     <WorkDrawer
       noun="job"
-      id={id}
       title={`Job ${id}`}
       details={details}
-      stateOf={({ place }) => place}
+      shownAs={shownAs}
       actionsOf={() => jobActions(name)}
       buttons={(job) => mayWrite && <Button onClick={() => addJob(name, job)}>Add a copy</Button>}
       gone={

@@ -2,6 +2,7 @@
 
 import { useRef } from 'preact/hooks';
 import type { Queue, QueueList } from '../../gateway/api-types.js';
+import { asShown } from '../as-shown.js';
 import { Command } from '../components/advice.js';
 import { Card, Empty, Loaded } from '../components/card.js';
 import { Button, SearchForm, SearchInput } from '../components/controls.js';
@@ -9,13 +10,12 @@ import { ShowMore, useLimit } from '../components/show-more.js';
 import { Table, type TableColumn } from '../components/table.js';
 import { age, count, rate } from '../format.js';
 import { useUrl } from '../shell/navigation.js';
-import { useApi } from '../shell/polling.js';
+import { type Polled, useApi } from '../shell/polling.js';
 import { useSession } from '../shell/session.js';
 import { linkTo, withQuery } from '../shell/url.js';
 import {
-  deleteQueue,
+  deleteUnusableQueue,
   LIST_TIMEOUT_MS,
-  retryAllQueues,
   retryDeadJobs,
   runTestJob,
   togglePause,
@@ -75,19 +75,23 @@ function useThroughput(list: QueueList | undefined): QueueRow[] {
   });
 }
 
-function queueButtons(queue: Queue) {
+function queueButtons(queue: Queue, list: Polled<QueueList>) {
   const { name, problem, dlq, paused } = queue;
+  const isUnusable = asShown(
+    list,
+    ({ queues }) => queues.find((each) => each.name === name)?.problem,
+  );
   // Valid queues are deleted from their own page instead.
   if (problem !== undefined)
     return (
-      <Button about={name} onClick={() => deleteQueue(queue)}>
+      <Button about={name} onClick={() => deleteUnusableQueue(name, isUnusable)}>
         Delete
       </Button>
     );
   return (
     <>
       {dlq > 0 && (
-        <Button about={name} onClick={() => retryDeadJobs(queue)}>
+        <Button about={name} onClick={() => retryDeadJobs(name)}>
           Retry dead
         </Button>
       )}
@@ -116,7 +120,7 @@ export function Queues() {
         <SearchInput name="find" label="Find a queue" />
       </SearchForm>
       {mayWrite && failed && failed.queues > 1 && (
-        <Button onClick={retryAllQueues}>Retry all dead jobs</Button>
+        <Button onClick={() => retryDeadJobs()}>Retry all dead jobs</Button>
       )}
       {mayWrite && <Button onClick={runTestJob}>Send a test job</Button>}
     </>
@@ -131,7 +135,7 @@ export function Queues() {
             items={rows}
             keyOf={({ name }) => name}
             link={({ name }) => linkTo('jobs', { queue: name })}
-            buttons={mayWrite && queueButtons}
+            buttons={mayWrite && ((queue) => queueButtons(queue, list))}
             empty={<NoQueues list={data} />}
           />
         )}

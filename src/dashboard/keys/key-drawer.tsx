@@ -3,6 +3,7 @@
 import { useState } from 'preact/hooks';
 import type { ValuePage, ValueText } from '../../base/reports/inspection.js';
 import { ACTIONS } from '../actions.js';
+import { asShown, type Precondition } from '../as-shown.js';
 import { Empty, Loaded } from '../components/card.js';
 import { Button } from '../components/controls.js';
 import { confirmAction, Drawer, optionalNumber } from '../components/dialog.js';
@@ -46,6 +47,8 @@ function KeyDetails({ path }: { path: string }) {
     timeoutMs: REPORT_TIMEOUT_MS,
     scope: path,
   });
+  // A busy key changes its value and its expiry all the time, and must remain deletable.
+  const isSame = asShown(value, ({ type, ttl_ms }) => [type, ttl_ms === null]);
   if (hasStatus(value.error, 404)) {
     return (
       <Empty icon="keys" title="No such key">
@@ -75,8 +78,8 @@ function KeyDetails({ path }: { path: string }) {
             </p>
           )}
           <div class="toolbar">
-            {page.may_expire && <Button onClick={() => expireKey(page)}>Set TTL</Button>}
-            {page.may_delete && <Button onClick={() => deleteKey(page)}>Delete</Button>}
+            {page.may_expire && <Button onClick={() => expireKey(page, isSame)}>Set TTL</Button>}
+            {page.may_delete && <Button onClick={() => deleteKey(page, isSame)}>Delete</Button>}
           </div>
           <Pager pages={pages} next={page.cursor} />
           <ValueRows page={page} onOpen={setOpened} />
@@ -151,25 +154,27 @@ function ElementDrawer(props: { path: string; element: OpenElement; onClose: () 
   );
 }
 
-async function deleteKey({ db, key }: ValuePage): Promise<void> {
+async function deleteKey({ db, key }: ValuePage, requires: Precondition): Promise<void> {
   const isDeleted = await confirmAction({
     title: 'Delete this key?',
     text: `${keyLabel(db, key)} will be deleted permanently.`,
     verb: 'Delete',
     isDestructive: true,
+    requires,
     run: () => api.change(ACTIONS.deleteKey, { db, key }),
     done: 'The key was deleted.',
   });
   if (isDeleted) close();
 }
 
-function expireKey({ db, key, ttl_ms }: ValuePage): Promise<boolean> {
+function expireKey({ db, key, ttl_ms }: ValuePage, requires: Precondition): Promise<boolean> {
   const value = ttl_ms === null ? '' : String(Math.ceil(ttl_ms / 1000));
   return confirmAction({
     title: 'Set the TTL',
     text: `${keyLabel(db, key)} will be deleted after this time. An empty field removes the TTL.`,
     verb: 'Set TTL',
     fields: [{ name: 'ttl', label: 'Seconds', value }],
+    requires,
     run: (values) =>
       api.change(ACTIONS.expireKey, { db, key, ttl: optionalNumber(values, 'ttl') ?? null }),
     done: 'The TTL was changed.',

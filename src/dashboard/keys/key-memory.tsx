@@ -6,7 +6,7 @@ import { Button } from '../components/controls.js';
 import { LoadedReport, REPORT_TIMEOUT_MS } from '../components/report.js';
 import { Table, type TableColumn } from '../components/table.js';
 import { Meter } from '../components/values.js';
-import { bytes, count, pluralize } from '../format.js';
+import { bytes, count, pluralize, sum } from '../format.js';
 import { useUrl } from '../shell/navigation.js';
 import { useApi } from '../shell/polling.js';
 import { linkTo, withQuery } from '../shell/url.js';
@@ -58,10 +58,15 @@ export function KeyMemory() {
   );
 }
 
+function prefixCell({ db, prefix }: PrefixUsage) {
+  if (prefix === '') return 'Other keys: without a separator, or in smaller prefixes';
+  return <a href={linkTo('keys/memory', { db: String(db), prefix })}>{keyLabel(db, prefix)}</a>;
+}
+
 function Prefixes({ report }: { report: KeyMemoryReport }) {
   const share = (row: PrefixUsage): number => row.bytes / report.bytes;
   const columns: readonly TableColumn<PrefixUsage>[] = [
-    { name: 'Prefix', kind: 'code', cell: ({ db, prefix }) => keyLabel(db, prefix) },
+    { name: 'Prefix', kind: 'code', cell: prefixCell },
     {
       name: 'Share',
       cell: (row) => (
@@ -74,15 +79,17 @@ function Prefixes({ report }: { report: KeyMemoryReport }) {
     { name: 'Memory', kind: 'number', cell: (row) => bytes(row.bytes) },
     { name: 'Keys', kind: 'number', cell: ({ keys }) => count(keys) },
   ];
-  const link = ({ db, prefix }: PrefixUsage): string =>
-    linkTo('keys/memory', { db: String(db), prefix });
+  const left = (of: 'keys' | 'bytes') => report[of] - sum(report.prefixes.map((row) => row[of]));
+  const others = { db: 0, prefix: '', keys: left('keys'), bytes: left('bytes') };
+  const rows = [...report.prefixes, others].filter((row) => row.keys > 0 && row.bytes > 0);
+  rows.sort((a, b) => b.bytes - a.bytes);
   return (
     <>
       <p class="quiet">
         {bytes(report.bytes)} in {pluralize(report.keys, 'key')} that you may read
         {report.estimated && ', estimated from a sample'}.
       </p>
-      <Table columns={columns} items={report.prefixes} keyOf={link} link={link} />
+      <Table columns={columns} items={rows} keyOf={({ db, prefix }) => `${db} ${prefix}`} />
     </>
   );
 }

@@ -4,14 +4,18 @@ import { useRef } from 'preact/hooks';
 import type { ApiHistory, Overview, WriteStage } from '../../gateway/api-types.js';
 import { Card } from '../components/card.js';
 import { Chart } from '../components/chart.js';
-import { latency, rate, shortId, sum } from '../format.js';
-import { useApi } from '../shell/polling.js';
+import { REPORT_TIMEOUT_MS } from '../components/report.js';
+import { api } from '../connection.js';
+import { latency, list, rate, shortId, sum } from '../format.js';
+import { usePoll } from '../shell/polling.js';
 
 /** `time` is in Unix seconds, and the stages are median latencies on the leader in µs. */
 type Sample = Record<'writes' | 'reads' | WriteStage, number | null> & { time: number };
 
 const HISTORY_REFRESH_MS = 20_000;
 const LIVE_SECONDS = 60;
+
+const loadHistory = () => api.get<ApiHistory>('v1/history', REPORT_TIMEOUT_MS);
 
 function liveSample({ time, members }: Overview): Sample {
   const stage = (name: WriteStage): number | null => {
@@ -50,7 +54,11 @@ function replicationLatency({ commit, fsync }: Sample): number | null {
 }
 
 export function LoadCharts({ overview }: { overview: Overview }) {
-  const history = useApi<ApiHistory>('v1/history', { everyMs: HISTORY_REFRESH_MS }).data;
+  // The history is loaded again whenever a member falls silent or returns.
+  const silent = overview.members.filter(({ report }) => report === null).map(({ id }) => id);
+  const options = { everyMs: HISTORY_REFRESH_MS, scope: 'history' };
+  const history = usePoll(silent.join(), loadHistory, options).data;
+  const missing = list([...new Set([...silent, ...(history?.incomplete ?? [])])]);
   const live = useRef<readonly Sample[]>([]);
   const latest = liveSample(overview);
   const isRecent = ({ time }: Sample): boolean =>
@@ -76,6 +84,7 @@ export function LoadCharts({ overview }: { overview: Overview }) {
     <div class="columns">
       <Card title="Operations per second" tools={scope}>
         <Chart times={times} lines={operations} format={rate} />
+        {missing && <p class="problem">Incomplete: figures of {missing} are missing.</p>}
       </Card>
       <Card title="Median write latency by stage" tools={scope}>
         <Chart times={times} lines={stages} format={latency} />

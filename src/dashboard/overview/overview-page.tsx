@@ -18,10 +18,14 @@ import { ShardMap } from './shard-map.js';
 export function OverviewPage({ views }: { views: readonly DashboardView[] }) {
   const session = useSession();
   const overview = session.overview.data;
+  const hasNoQuorum = overview?.cluster.health === 'no_quorum';
+  // A diagnosis takes seconds while members are silent, so it may predate the loss of the quorum.
+  const isOutdated =
+    hasNoQuorum && (session.diagnosis.data?.shards[0]?.failure_tolerance ?? -1) >= 0;
   return (
     <>
-      {overview?.cluster.health === 'no_quorum' && <MinorityNotice overview={overview} />}
-      <Loaded from={session.diagnosis}>
+      {hasNoQuorum && <MinorityNotice overview={overview} />}
+      <Loaded from={isOutdated ? { ...session.diagnosis, isStale: true } : session.diagnosis}>
         {(diagnosis) => (
           <>
             <Headlines diagnosis={diagnosis} views={views} />

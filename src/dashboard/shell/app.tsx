@@ -32,18 +32,20 @@ export interface DashboardView {
 const USER_REFRESH_MS = 30_000;
 const DIAGNOSIS_REFRESH_MS = 2000;
 /** The node waits several seconds for members that do not answer. */
-const DIAGNOSIS_TIMEOUT_MS = 30_000;
+const SURVEY_TIMEOUT_MS = 30_000;
 
 function loadDiagnosis(): Promise<ClusterDiagnosis> {
-  return api.get('v1/diagnosis', DIAGNOSIS_TIMEOUT_MS);
+  return api.get('v1/diagnosis', SURVEY_TIMEOUT_MS);
 }
 
 export function App({ views }: { views: readonly DashboardView[] }) {
   const [url, setUrl] = useState(() => parseUrl(location));
   useLayoutEffect(() => addEventListener('hashchange', () => setUrl(parseUrl(location))), []);
-  const member = usePoll('member', () => members.check());
+  const member = usePoll('member', () => members.choose());
   const me = usePoll('user', () => api.user(), { everyMs: USER_REFRESH_MS });
-  const overview = usePoll(me.data?.username ?? null, () => api.get<Overview>('v1/overview'));
+  const overview = usePoll(me.data?.username ?? null, () =>
+    api.get<Overview>('v1/overview', SURVEY_TIMEOUT_MS),
+  );
   const events = useEvents(overview.data !== undefined, overview.reload);
   const loadError = overview.error ?? (me.data ? undefined : me.error);
   const error = member.error ?? loadError;

@@ -24,6 +24,8 @@ export interface Polled<Data> {
   /** True if the data is old, because its refresh has failed or is overdue. */
   readonly isStale: boolean;
   readonly reload: () => void;
+  /** Loads the current data once, without showing it. */
+  readonly read: () => Promise<Data>;
 }
 
 interface PollResult<Data> {
@@ -36,6 +38,8 @@ interface PollResult<Data> {
 interface PollOptions<Data> {
   /** The pause between requests. With 0, only actions and `reload` refresh the data. */
   readonly everyMs?: number;
+  /** A 404 ends the polling. By default, it does so only if `everyMs` is 0. */
+  readonly stopsIfMissing?: boolean;
   /** The previous data stays visible while a new key loads, if this value is unchanged. */
   readonly scope?: string;
   /** The age in ms of data that the node collects from others. It counts towards `everyMs`. */
@@ -93,7 +97,7 @@ export function usePoll<Data>(
   load: () => Promise<Data>,
   options: PollOptions<Data> = {},
 ): Polled<Data> {
-  const { everyMs = INTERVAL_MS, scope = key, ageOf } = options;
+  const { everyMs = INTERVAL_MS, stopsIfMissing = everyMs === 0, scope = key, ageOf } = options;
   const [result, setResult] = useState<PollResult<Data>>({});
   const current = useRef<Poller | null>(null);
   useLayoutEffect(() => {
@@ -106,7 +110,8 @@ export function usePoll<Data>(
       const watchdog = setTimeout(markOverdue, OVERDUE_MS);
       try {
         const data = await load();
-        if (activePollers.has(poller)) setResult({ scope, data });
+        const isOverdue = (ageOf?.(data) ?? 0) >= AGE_MS_MAX;
+        if (activePollers.has(poller)) setResult({ scope, data, isOverdue });
         if (ageOf === undefined) return everyMs;
         clearTimeout(expiry);
         expiry = setTimeout(markOverdue, AGE_MS_MAX - ageOf(data));
@@ -117,7 +122,7 @@ export function usePoll<Data>(
           const keepsData = before.scope === scope && !hasStatus(error, 401, 403, 404);
           return { ...(keepsData ? before : {}), scope, error: error as Error };
         });
-        return everyMs === 0 && hasStatus(error, 404) ? 0 : retryDelay(error);
+        return stopsIfMissing && hasStatus(error, 404) ? 0 : retryDelay(error);
       } finally {
         clearTimeout(watchdog);
       }
@@ -130,7 +135,7 @@ export function usePoll<Data>(
   const { data, error, isOverdue = false } = result.scope === scope ? result : {};
   const isSilent = useContext(SilenceContext);
   const isStale = data !== undefined && (isOverdue || isSilent || error !== undefined);
-  return { data, error, isStale, reload: () => current.current?.reload() };
+  return { data, error, isStale, read: load, reload: () => current.current?.reload() };
 }
 
 /** Polls a GET route. After `timeoutMs`, the request fails over to another node. */

@@ -15,8 +15,13 @@ export function summaryOf({ cluster, members, answered_by: self }: Overview): Su
     gone.filter((member) => member.stopped === stopped).map(({ id }) => id);
   const down = namesOf(false);
   const stopped = namesOf(true);
+  // Without a quorum, even a healthy member refuses clients.
+  const isStranded = cluster.health === 'no_quorum' && gone.length > 0;
   const impaired = members
-    .filter(({ status, report }) => status === 'alive' && (report?.problem || report?.disk.full))
+    .filter(
+      ({ status, report }) =>
+        status === 'alive' && ((report?.problem && !isStranded) || report?.disk.full),
+    )
     .map(({ id }) => id);
   const degraded = members.filter(
     (member) => member.degraded && !gone.includes(member) && !impaired.includes(member.id),

@@ -67,8 +67,14 @@ const ruleRoutes: readonly Route[] = [
       path: '/v1/keys/rules',
       permission: REPORT_PERMISSIONS.rules,
       summary: 'The key rules, and the keys that each one decides',
+      input: z.object({
+        usage: z
+          .enum(['true', 'false'])
+          .default('true')
+          .describe('Scans the keys; otherwise all counts are 0'),
+      }),
     },
-    async (call) => clusterKeyRules(await readyViewer(call)),
+    async (call) => clusterKeyRules(await readyViewer(call), call.input.usage === 'false'),
   ),
   route(
     {

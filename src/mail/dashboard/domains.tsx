@@ -1,5 +1,6 @@
 // The sending domains that the mail nodes share, and the forms that change them.
 
+import type { Precondition } from '../../dashboard/as-shown.js';
 import { Copyable } from '../../dashboard/components/advice.js';
 import { Button } from '../../dashboard/components/controls.js';
 import type { TableColumn } from '../../dashboard/components/table.js';
@@ -42,9 +43,7 @@ function dnsCell({ dns }: CheckedDomain) {
       {publish && (
         <details>
           <summary>Record to publish</summary>
-          <pre>
-            <Copyable text={publish} what={`the ${record} record`} />
-          </pre>
+          <Copyable text={publish} what={`the ${record} record`} />
         </details>
       )}
     </div>
@@ -81,7 +80,7 @@ function add() {
   });
 }
 
-function domainButtons({ name }: CheckedDomain) {
+function domainButtons({ name }: CheckedDomain, requires: Precondition) {
   const path = `/domains/${encodeURIComponent(name)}`;
   const check = () =>
     confirmSealedChange<{ notes: readonly string[] }>({
@@ -97,6 +96,7 @@ function domainButtons({ name }: CheckedDomain) {
       title: `New DKIM key for ${name}`,
       text: 'The nodes keep signing with the current key until DNS shows the new one.',
       verb: 'Rotate',
+      requires,
       request: () => ({ method: 'POST', path: `${path}/rotate`, body: {} }),
       show: showInstructions,
     });
@@ -106,6 +106,7 @@ function domainButtons({ name }: CheckedDomain) {
       text: 'This deletes its DKIM keys. The nodes stop signing its mail with them.',
       verb: 'Remove',
       isDestructive: true,
+      requires,
       request: () => ({ method: 'DELETE', path, body: {} }),
       show: showInstructions,
     });
@@ -134,6 +135,7 @@ export function Domains() {
       searchLabel="Domain"
       columns={domainColumns}
       keyOf={({ name }) => name}
+      versionOf={({ keys }) => keys.map(({ publicKey }) => publicKey)}
       add={mayWrite && <Button onClick={add}>Add domain</Button>}
       buttons={mayWrite && domainButtons}
     >

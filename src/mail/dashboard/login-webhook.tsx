@@ -1,5 +1,6 @@
 // The state of a login's webhook, and the forms that change it.
 
+import type { Precondition } from '../../dashboard/as-shown.js';
 import { Copyable } from '../../dashboard/components/advice.js';
 import { Badge } from '../../dashboard/components/values.js';
 import type { LoginSummary } from '../list-types.js';
@@ -19,11 +20,12 @@ export function webhookCell({ webhook, webhookHealth: health }: LoginSummary) {
   );
 }
 
-export function setWebhook({ name }: LoginSummary) {
+export function setWebhook({ name }: LoginSummary, requires: Precondition) {
   return confirmSealedChange({
     title: `Webhook of ${name}`,
     text: "The mail nodes post the events of this login's mail to the URL, in Resend's format.",
     verb: 'Save',
+    requires,
     fields: [
       { name: 'url', label: 'URL', isRequired: true },
       { name: 'newSecret', label: 'Replace the signing secret', type: 'checkbox' },
@@ -54,11 +56,12 @@ export function testWebhook({ name }: LoginSummary) {
   });
 }
 
-export function removeWebhook({ name }: LoginSummary) {
+export function removeWebhook({ name }: LoginSummary, requires: Precondition) {
   return confirmSealedChange({
     title: `Remove the webhook of ${name}`,
     text: 'Its signing secret and its waiting events are deleted.',
     verb: 'Remove',
+    requires,
     isDestructive: true,
     request: () => ({ method: 'DELETE', path: pathOf(name), body: {} }),
     done: `The webhook of ${name} is removed.`,

@@ -1,5 +1,6 @@
 // The SMTP logins that the mail nodes share, and the forms that change them.
 
+import type { Precondition } from '../../dashboard/as-shown.js';
 import { Copyable } from '../../dashboard/components/advice.js';
 import { Button } from '../../dashboard/components/controls.js';
 import type { Field } from '../../dashboard/components/dialog.js';
@@ -58,23 +59,25 @@ function add() {
   });
 }
 
-function setSenders({ name, senders }: LoginSummary) {
+function setSenders({ name, senders }: LoginSummary, requires: Precondition) {
   return confirmSealedChange({
     title: `Senders of ${name}`,
     text: 'The mail nodes refuse mail from other senders.',
     verb: 'Save',
+    requires,
     fields: [{ ...SENDERS, value: senders.join(', ') || 'any' }],
     request: (body) => ({ method: 'PUT', path: pathOf(name, '/senders'), body }),
     done: `The senders of ${name} are saved.`,
   });
 }
 
-function rotate({ name }: LoginSummary) {
+function rotate({ name }: LoginSummary, requires: Precondition) {
   const hint = 'How long the old password works, such as 0 or 2h. Default: 24h, or 0 if disabled.';
   return confirmSealedChange({
     title: `New password for ${name}`,
     text: 'A mail node generates the password.',
     verb: 'Rotate',
+    requires,
     fields: [{ name: 'overlap', label: 'Overlap', hint }],
     request: ({ overlap }) => ({
       method: 'POST',
@@ -85,6 +88,7 @@ function rotate({ name }: LoginSummary) {
   });
 }
 
+/** It is urgent and can be undone, so it has no precondition. */
 function disable({ name }: LoginSummary) {
   return confirmSealedChange({
     title: `Disable ${name}`,
@@ -101,17 +105,18 @@ function disable({ name }: LoginSummary) {
   });
 }
 
-function enable({ name }: LoginSummary) {
+function enable({ name }: LoginSummary, requires: Precondition) {
   return confirmSealedChange({
     title: `Enable ${name}`,
     text: 'Its password works again. Mail on hold stays on hold.',
     verb: 'Enable',
+    requires,
     request: () => ({ method: 'POST', path: pathOf(name, '/enable'), body: {} }),
     done: `${name} is enabled.`,
   });
 }
 
-function remove({ name }: LoginSummary) {
+function remove({ name }: LoginSummary, requires: Precondition) {
   return confirmSealedChange({
     title: `Remove ${name}`,
     text:
@@ -119,6 +124,7 @@ function remove({ name }: LoginSummary) {
       'Without a purge, its queued mail, overrides and suppressions stay, and a new login of ' +
       'this name inherits them. You can also purge it later.',
     verb: 'Remove',
+    requires,
     isDestructive: true,
     fields: [
       {
@@ -150,9 +156,9 @@ function purgeRemoved() {
   });
 }
 
-function loginButtons(login: LoginSummary) {
-  const button = (label: string, open: (login: LoginSummary) => unknown) => (
-    <Button about={login.name} onClick={() => open(login)}>
+function loginButtons(login: LoginSummary, requires: Precondition) {
+  const button = (label: string, open: typeof remove) => (
+    <Button about={login.name} onClick={() => open(login, requires)}>
       {label}
     </Button>
   );
@@ -180,6 +186,7 @@ export function Logins() {
       searchLabel="Name"
       columns={loginColumns}
       keyOf={({ name }) => name}
+      versionOf={(login) => [login.state, login.senders, login.passwordSetAt, login.webhook]}
       add={
         mayWrite && (
           <>

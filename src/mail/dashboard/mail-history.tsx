@@ -20,6 +20,7 @@ import type {
   MailEvent,
   MailEventType,
   MessageHistory,
+  RecipientHistory,
   RecipientOutcome,
 } from '../history/history-types.js';
 import { LOGIN_LABEL, SCAN_TIMEOUT_MS } from './queue-actions.js';
@@ -61,6 +62,7 @@ const TONES: Partial<Record<RecipientOutcome | MailEventType, Tone>> = {
   refused: 'bad',
   unmatched: 'odd',
 };
+const WORST_FIRST = ['bad', 'odd', undefined, 'good'];
 
 function latestEvent({ recipients }: MessageHistory): MailEvent | undefined {
   return recipients
@@ -69,10 +71,11 @@ function latestEvent({ recipients }: MessageHistory): MailEvent | undefined {
     .at(-1);
 }
 
-/** Prefers the reply for a recipient that has failed. */
-function replyOf(message: MessageHistory): string {
-  const failed = message.recipients.find(({ outcome }) => TONES[outcome] === 'bad');
-  return (failed?.events.at(-1) ?? latestEvent(message))?.reply ?? '–';
+/** The reply for the recipient with the worst outcome. */
+function replyOf({ recipients }: MessageHistory): string {
+  const rank = ({ outcome }: RecipientHistory) => WORST_FIRST.indexOf(TONES[outcome]);
+  const [worst] = recipients.toSorted((a, b) => rank(a) - rank(b));
+  return worst?.events.findLast(({ reply }) => reply)?.reply ?? '–';
 }
 
 function recipientsCell({ id, recipients }: MessageHistory) {

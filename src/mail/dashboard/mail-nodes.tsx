@@ -1,15 +1,20 @@
 // The mail nodes, and their maintenance mode.
 
+import { asShown } from '../../dashboard/as-shown.js';
 import { Card, Empty, Loaded } from '../../dashboard/components/card.js';
 import { Button } from '../../dashboard/components/controls.js';
 import { confirmAction } from '../../dashboard/components/dialog.js';
 import { Table, type TableColumn } from '../../dashboard/components/table.js';
 import { api } from '../../dashboard/connection.js';
 import { age, bytes, count, relativeTime } from '../../dashboard/format.js';
-import { useApi } from '../../dashboard/shell/polling.js';
+import { type Polled, useApi } from '../../dashboard/shell/polling.js';
 import { useSession } from '../../dashboard/shell/session.js';
 import type { MailNode } from '../base/node-types.js';
 import { MAIL_ACTIONS } from './actions.js';
+
+interface NodeList {
+  readonly nodes: readonly MailNode[];
+}
 
 function stateText({ state, silent_since: since }: MailNode): string {
   if (since === undefined) return state;
@@ -49,7 +54,7 @@ const columns: readonly TableColumn<MailNode>[] = [
 
 export function MailNodes() {
   const { mayWrite } = useSession();
-  const list = useApi<{ nodes: readonly MailNode[] }>('v1/mail/nodes');
+  const list = useApi<NodeList>('v1/mail/nodes');
   const empty = (
     <Empty icon="mail" title="No mail nodes yet">
       Start <code>helios-smtp</code> with this cluster as its store. See{' '}
@@ -65,7 +70,7 @@ export function MailNodes() {
             columns={columns}
             items={nodes}
             keyOf={({ node_id }) => node_id}
-            buttons={mayWrite && ((node) => nodeButtons(node, nodes))}
+            buttons={mayWrite && ((node) => nodeButtons(node, list))}
             empty={empty}
           />
         )}
@@ -76,12 +81,12 @@ export function MailNodes() {
 
 function nodeButtons(
   { node_id: id, state, silent_since: since }: MailNode,
-  nodes: readonly MailNode[],
+  list: Polled<NodeList>,
 ) {
   return (
     <>
       {state === 'active' && (
-        <Button about={id} onClick={() => enterMaintenance(id, nodes)}>
+        <Button about={id} onClick={() => enterMaintenance(id, list)}>
           Take out of service
         </Button>
       )}
@@ -99,16 +104,17 @@ function nodeButtons(
   );
 }
 
-function enterMaintenance(id: string, nodes: readonly MailNode[]): Promise<boolean> {
-  const others = nodes.filter(({ node_id, state }) => node_id !== id && state === 'active');
-  const rest =
-    others.length === 0
-      ? 'No other mail node is in service: new mail is refused.'
-      : 'The other mail nodes take its sessions behind helios-proxy, and its deliveries.';
+function enterMaintenance(id: string, list: Polled<NodeList>): Promise<boolean> {
+  const isLast = ({ nodes }: NodeList) =>
+    !nodes.some(({ node_id, state }) => node_id !== id && state === 'active');
+  const rest = isLast(list.data!)
+    ? 'No other mail node is in service: new mail is refused.'
+    : 'The other mail nodes take its sessions behind helios-proxy, and its deliveries.';
   return confirmAction({
     title: `Take ${id} out of service`,
     text: `${id} finishes its transactions and accepts no new clients, even after a restart, until it is put back into service. ${rest}`,
     verb: 'Take out of service',
+    requires: asShown(list, isLast),
     run: () => api.change(MAIL_ACTIONS.leaveService, { node: id }),
     done: `${id} is finishing its work.`,
   });

@@ -12,7 +12,7 @@ import { Pager, usePages } from '../../dashboard/components/pager.js';
 import { useLimit } from '../../dashboard/components/show-more.js';
 import type { TableColumn } from '../../dashboard/components/table.js';
 import { Badge, type FactRows, Facts, TextBlock } from '../../dashboard/components/values.js';
-import { WorkDrawer, WorkList } from '../../dashboard/components/work-list.js';
+import { type Action, WorkDrawer, WorkList } from '../../dashboard/components/work-list.js';
 import { listIds } from '../../dashboard/counted.js';
 import { age, bytes, count, pluralize, relativeTime, shortList } from '../../dashboard/format.js';
 import { linkWith, useUrl } from '../../dashboard/shell/navigation.js';
@@ -25,7 +25,7 @@ import {
   LOGIN_LABEL,
   mailActions,
   messagePath,
-  QUEUE_ACTIONS,
+  PARTLY_FAILED,
   SCAN_SIZE,
   SCAN_TIMEOUT_MS,
   WAITING_STATES,
@@ -33,12 +33,13 @@ import {
 
 const RECIPIENTS_SHOWN = 2;
 const NULL_SENDER = 'a delivery status notification';
+const FAILED_TAB = `failed,${PARTLY_FAILED}`;
 
 const TABS: Choices = [
   [WAITING_STATES, 'Waiting'],
   ['deferred', 'Deferred'],
   ['hold', 'On hold'],
-  ['failed', 'Failed'],
+  [FAILED_TAB, 'Failed'],
 ];
 const SEARCH_FIELDS: Choices = [
   ['to', 'To'],
@@ -75,13 +76,17 @@ function waitingIn({ counts }: MailPage): number {
   return counts.active + counts.incoming + counts.deferred + counts.hold;
 }
 
+function tabCounts(page: MailPage): Record<string, number> {
+  return { ...page.counts, [WAITING_STATES]: waitingIn(page), [FAILED_TAB]: page.counts.failed };
+}
+
 function summaryText(page: MailPage, state: string, isSearch: boolean): string {
   if (isSearch && page.is_partial) {
     return `Partial result: each page searches about ${count(SCAN_SIZE)} messages.`;
   }
   const waiting = waitingIn(page);
-  if (waiting === 0) return 'The mail queue is empty.';
   if (isSearch) return `The search finds ${pluralize(page.total, 'message')} in this tab.`;
+  if (waiting === 0) return page.counts.failed > 0 ? 'No mail waits.' : 'The mail queue is empty.';
   const text = `${pluralize(waiting, 'message')} ${waiting === 1 ? 'waits' : 'wait'}`;
   const showsAll = state === WAITING_STATES;
   if (page.is_partial) return showsAll ? `${text}. Sorted by next attempt.` : `${text}.`;
@@ -89,16 +94,32 @@ function summaryText(page: MailPage, state: string, isSearch: boolean): string {
   return showsAll && first ? `${text}, the oldest for ${age(first.receivedAt)}.` : `${text}.`;
 }
 
-export function MailQueue() {
-  const { params } = useUrl();
-  const [state, tabName] = TABS.find(([name]) => name === params.state) ?? TABS[0]!;
-  const { find, login } = params;
+/** A member of 0.13.0 ignores `partly_failed`. */
+function stateQuery(states: readonly string[], hasPartlyFailed = states.includes(PARTLY_FAILED)) {
+  const state = states.filter((each) => each !== PARTLY_FAILED).join();
+  return { state, partly_failed: hasPartlyFailed ? 'true' : undefined };
+}
+
+/** The tab and the search that the URL names. They apply to the list and to the drawer alike. */
+function useSearch() {
+  const { state: wanted = '', by, find, login } = useUrl().params;
+  const [state, tabName] = TABS.find(([name]) => name.startsWith(wanted)) ?? TABS[0]!;
   const filter = {
-    ...(find && { [params.by === 'from' ? 'from' : 'to']: find }),
+    ...(find && { [by === 'from' ? 'from' : 'to']: find }),
     ...(login && { login }),
   };
-  const isSearch = Boolean(find || login);
-  const query = { state, ...filter, scan: String(SCAN_SIZE) };
+  // In the Failed tab, no action may reach the recipients that still wait.
+  const shownAs = ({ id, state: own, isPartlyFailed }: MailEntry) => ({
+    id,
+    state: isPartlyFailed || (state === FAILED_TAB && own !== 'failed') ? PARTLY_FAILED : own,
+  });
+  return { state, tabName, filter, shownAs, isSearch: Boolean(find || login) };
+}
+
+export function MailQueue() {
+  const { params } = useUrl();
+  const { state, tabName, filter, shownAs, isSearch } = useSearch();
+  const query = { ...stateQuery(state.split(','), true), ...filter, scan: String(SCAN_SIZE) };
   const pages = usePages(JSON.stringify(query));
   const scope = withQuery('v1/mail/queue', { ...query, cursor: pages.cursors.at(-1) });
   const polled = useApi<MailPage>(`${scope}&limit=${useLimit()}`, {
@@ -107,9 +128,7 @@ export function MailQueue() {
   });
   const page = polled.data;
   // With a filter, only the current tab's count is known.
-  const counts =
-    page &&
-    (isSearch ? { [state]: page.total } : { ...page.counts, [WAITING_STATES]: waitingIn(page) });
+  const counts = page && (isSearch ? { [state]: page.total } : tabCounts(page));
   const search = (
     <SearchForm resets={['limit']}>
       <SearchSelect name="by" label="Search field" choices={SEARCH_FIELDS} />
@@ -126,8 +145,10 @@ export function MailQueue() {
         tabs={TABS}
         state={state}
         counts={counts ?? {}}
-        listIds={(states) => listIds('v1/mail/ids', { state: states.join(), ...filter })}
-        stateOf={(message) => message.state}
+        countAll={async (states) => ({
+          ids: await listIds('v1/mail/ids', { ...stateQuery(states), ...filter }),
+        })}
+        shownAs={shownAs}
         filter={filter}
         items={{ ...polled, data: page?.messages }}
         columns={columns}
@@ -156,15 +177,16 @@ function NoMessages(props: { page: MailPage | undefined; isSearch: boolean; tabN
 }
 
 function QueuedMessage({ id }: { id: string }) {
+  const { filter, shownAs } = useSearch();
   const details = useApi<MailDetails>(messagePath(id));
   return (
     <WorkDrawer
       noun="message"
-      id={id}
       title={`Message ${id}`}
       details={details}
-      stateOf={({ state }) => state}
-      actionsOf={actionsFor}
+      shownAs={shownAs}
+      filter={filter}
+      actionsOf={(message) => actionsFor(message, mailActions(filter))}
       buttons={({ state, kept }) =>
         (state !== 'failed' || kept) && <Button onClick={() => download(id)}>Download</Button>
       }
@@ -185,9 +207,9 @@ function QueuedMessage({ id }: { id: string }) {
 }
 
 /** Some recipients can be resent while others are still deferred. */
-function actionsFor({ kept, state }: MailDetails): typeof QUEUE_ACTIONS {
-  const states = kept === undefined ? [] : [state];
-  return QUEUE_ACTIONS.map((action) => (action.verb === 'Resend' ? { ...action, states } : action));
+function actionsFor({ kept, state }: MailDetails, actions: readonly Action[]): Action[] {
+  const states = kept === undefined ? [] : [state, PARTLY_FAILED];
+  return actions.map((action) => (action.verb === 'Resend' ? { ...action, states } : action));
 }
 
 function factsOf(mail: MailDetails): FactRows {

@@ -1,14 +1,16 @@
 // The mail limits, their overrides, and the forms that change the overrides.
 
+import { asShown, type Precondition } from '../../dashboard/as-shown.js';
 import { Card, Empty, Loaded } from '../../dashboard/components/card.js';
 import { Button } from '../../dashboard/components/controls.js';
-import { confirmAction, type Field } from '../../dashboard/components/dialog.js';
+import { confirmAction } from '../../dashboard/components/dialog.js';
 import { Table, type TableColumn } from '../../dashboard/components/table.js';
 import { api } from '../../dashboard/connection.js';
-import { useApi } from '../../dashboard/shell/polling.js';
+import { type Polled, useApi } from '../../dashboard/shell/polling.js';
 import { useSession } from '../../dashboard/shell/session.js';
 import type { ConfiguredLimit, Override } from '../list-types.js';
 import { MAIL_ACTIONS } from './actions.js';
+import { SettingAdvice } from './setting-advice.js';
 
 const columns: readonly TableColumn<Override>[] = [
   { name: 'Limit', cell: ({ limit }) => limit },
@@ -25,16 +27,24 @@ const limitColumns: readonly TableColumn<ConfiguredLimit>[] = [
 ];
 
 const POLLING = { everyMs: 10_000, timeoutMs: 10_000 };
-const TARGET: Field = { name: 'target', label: 'Login, domain or network', isRequired: true };
+/** By whom a limit counts. A limit by cluster has the only target `all`. */
+const TARGET_LABELS: Readonly<Record<string, string>> = {
+  client: 'IP address or network',
+  user: 'Login, or @domain of logins',
+  'sender-domain': 'Sender domain',
+  'recipient-domain': 'Recipient domain',
+};
+const USER_LIMIT = 'limits: [{ name: quota, of: messages, by: user, max: 1000, per: 1h }]';
 
 /** Without `old`, adds an override. */
-function edit(limit: string, old?: Override): Promise<boolean> {
+function edit(limit: string, label?: string, old?: Override, requires?: Precondition) {
   return confirmAction({
     title: old ? `Override of ${limit} for ${old.target}` : `Add an override of ${limit}`,
     text: 'It applies on all mail nodes and policy servers.',
     verb: 'Save',
+    requires,
     fields: [
-      ...(old ? [] : [TARGET]),
+      ...(label ? [{ name: 'target', label, isRequired: true }] : []),
       {
         name: 'max',
         label: 'Maximum',
@@ -53,7 +63,7 @@ function edit(limit: string, old?: Override): Promise<boolean> {
     run: ({ per, burst, ...values }) =>
       api.change(MAIL_ACTIONS.setOverride, {
         limit,
-        ...(old ?? { only_new: true }),
+        ...(old ?? { only_new: true, target: 'all' }),
         ...values,
         per: per?.trim() || undefined,
         burst: burst?.trim() || undefined,
@@ -62,20 +72,24 @@ function edit(limit: string, old?: Override): Promise<boolean> {
   });
 }
 
-function overrideButtons(override: Override) {
+function overrideButtons(override: Override, list: Polled<{ overrides: readonly Override[] }>) {
   const { limit, target } = override;
+  const requires = asShown(list, ({ overrides }) =>
+    overrides.find((each) => each.limit === limit && each.target === target),
+  );
   const about = `${limit} for ${target}`;
   const remove = (): Promise<boolean> =>
     confirmAction({
       title: `Remove the override of ${about}`,
       text: 'The limit, or a less specific override, applies again.',
       verb: 'Remove',
+      requires,
       run: () => api.change(MAIL_ACTIONS.removeOverride, { limit, target }),
       done: 'The override is removed.',
     });
   return (
     <>
-      <Button about={about} onClick={() => edit(limit, override)}>
+      <Button about={about} onClick={() => edit(limit, undefined, override, requires)}>
         Edit
       </Button>
       <Button about={about} onClick={remove}>
@@ -88,8 +102,8 @@ function overrideButtons(override: Override) {
 export function ConfiguredLimits() {
   const { mayWrite } = useSession();
   const list = useApi<{ limits: readonly ConfiguredLimit[] }>('v1/mail/limits', POLLING);
-  const add = ({ name }: ConfiguredLimit) => (
-    <Button about={name} onClick={() => edit(name)}>
+  const add = ({ name, by }: ConfiguredLimit) => (
+    <Button about={name} onClick={() => edit(name, TARGET_LABELS[by])}>
       Add override
     </Button>
   );
@@ -106,6 +120,11 @@ export function ConfiguredLimits() {
           />
         )}
       </Loaded>
+      {list.data?.limits.every(({ by }) => by !== 'user') && (
+        <p class="quiet">
+          No limit counts by login. <SettingAdvice yaml={USER_LIMIT} />
+        </p>
+      )}
     </Card>
   );
 }
@@ -121,7 +140,7 @@ export function Overrides() {
             columns={columns}
             items={overrides}
             keyOf={({ limit, target }) => `${limit} ${target}`}
-            buttons={mayWrite && overrideButtons}
+            buttons={mayWrite && ((override) => overrideButtons(override, list))}
             empty={<Empty title="No limit has an override" />}
           />
         )}

@@ -7,6 +7,8 @@ import { notify } from '../../dashboard/shell/notification.js';
 import { MAIL_ACTIONS } from './actions.js';
 
 export const WAITING_STATES = 'active,incoming,deferred,hold';
+/** The state of a row with the failed recipients of a message whose other recipients wait. */
+export const PARTLY_FAILED = 'partly-failed';
 /** A longer timeout, for requests that may scan many messages. */
 export const SCAN_TIMEOUT_MS = 20_000;
 /** The approximate number of messages that one request examines. */
@@ -21,22 +23,24 @@ export function messagePath(id: string): string {
 
 /** Mail that is next, or is being delivered, passes through these states within seconds. */
 const SENDING_STATES = ['incoming', 'active', 'deferred'];
+const ALL_STATES = [...SENDING_STATES, 'hold', 'failed'];
 
 function change(route: ActionRoute): Action['run'] {
   return async (ids, { states, filter, isSelection }) => {
     const isSending = isSelection && (states[0] === 'incoming' || states[0] === 'active');
     // Only a resend by ID alone overrides a suppression. Each kept copy is resent at most once.
-    const isById = isSelection && route === MAIL_ACTIONS.resendMail;
+    const isResend = route === MAIL_ACTIONS.resendMail;
     // A hold can be undone, so it also covers deferred mail that has become due.
     const state = isSending || route === MAIL_ACTIONS.holdMail ? SENDING_STATES : states;
-    const input = isById ? { ids } : { ids, state, ...filter };
+    const input =
+      isResend && isSelection ? { ids } : { ids, state: isResend ? ALL_STATES : state, ...filter };
     // ../routes/queue.ts says why a change by login has its own path.
     const target: ActionRoute = 'login' in input ? `${route}/by-login` : route;
     return (await api.change<{ changed: number }>(target, input)).changed;
   };
 }
 
-export const QUEUE_ACTIONS: readonly Action[] = [
+const QUEUE_ACTIONS: readonly Action[] = [
   {
     verb: 'Retry',
     states: ['deferred'],
@@ -47,7 +51,7 @@ export const QUEUE_ACTIONS: readonly Action[] = [
   },
   {
     verb: 'Hold',
-    states: ['active', 'incoming', 'deferred'],
+    states: SENDING_STATES,
     run: change(MAIL_ACTIONS.holdMail),
     text: 'They stay until somebody releases them.',
     done: 'on hold',
@@ -63,7 +67,7 @@ export const QUEUE_ACTIONS: readonly Action[] = [
   },
   {
     verb: 'Resend',
-    states: ['failed'],
+    states: ['failed', PARTLY_FAILED],
     run: change(MAIL_ACTIONS.resendMail),
     text: 'Messages with a kept copy are sent to their failed recipients again.',
     done: 'resent',
@@ -71,7 +75,7 @@ export const QUEUE_ACTIONS: readonly Action[] = [
   },
   {
     verb: 'Delete',
-    states: ['active', 'incoming', 'deferred', 'hold', 'failed'],
+    states: ALL_STATES,
     done: 'deleted',
     skips: 'being delivered, or in another state by now',
     text: 'They are deleted permanently. Senders are not notified.',

@@ -1,6 +1,7 @@
 // A list that the mail nodes share, with its search, its pages and a button that adds an item.
 
 import type { ComponentChildren } from 'preact';
+import { asShown, type Precondition } from '../../dashboard/as-shown.js';
 import { Card, Empty, Loaded } from '../../dashboard/components/card.js';
 import { SearchForm, SearchInput } from '../../dashboard/components/controls.js';
 import { Pager, usePages } from '../../dashboard/components/pager.js';
@@ -12,6 +13,7 @@ import { useApi } from '../../dashboard/shell/polling.js';
 import { withQuery } from '../../dashboard/shell/url.js';
 import type { MailNode } from '../base/node-types.js';
 import type { ListPage } from '../list-types.js';
+import { SettingAdvice } from './setting-advice.js';
 
 interface ListProps<Item> {
   readonly title: string;
@@ -23,7 +25,9 @@ interface ListProps<Item> {
   readonly searchHint?: string;
   readonly columns: readonly TableColumn<Item>[];
   readonly keyOf: (item: Item) => string;
-  readonly buttons?: ((item: Item) => ComponentChildren) | false;
+  /** What must not have changed when the action of a row's button runs. */
+  readonly versionOf: (item: Item) => unknown;
+  readonly buttons: ((item: Item, requires: Precondition) => ComponentChildren) | false;
   /** The button that adds an item. */
   readonly add: ComponentChildren;
   readonly hasLoginFilter?: boolean;
@@ -38,9 +42,13 @@ const HAS_SETTING = {
   'lists.secret': ({ lists }: MailNode) => Boolean(lists?.secrets.length),
   'suppressions.enabled': ({ lists }: MailNode) => Boolean(lists?.suppressions),
 };
+const ADVICE = {
+  'lists.secret': 'To use it, set lists.secret there and send SIGHUP.',
+  'suppressions.enabled': <SettingAdvice yaml="suppressions: { enabled: true }" />,
+};
 
 export function SharedList<Item>(props: ListProps<Item>) {
-  const { title, path, searchLabel, columns, keyOf, buttons = false, add, children } = props;
+  const { title, path, searchLabel, columns, keyOf, versionOf, buttons, add, children } = props;
   const { params } = useUrl();
   const { find } = params;
   const filter = { find, applies_to: props.hasLoginFilter ? params.login : undefined };
@@ -49,6 +57,9 @@ export function SharedList<Item>(props: ListProps<Item>) {
     withQuery(path, { ...filter, cursor: pages.cursors.at(-1) }),
     POLLING,
   );
+  const rowAsShown = (row: Item) =>
+    asShown(list, ({ items }) => items.filter((each) => keyOf(each) === keyOf(row)).map(versionOf));
+  const actions = buttons && ((row: Item) => buttons(row, rowAsShown(row)));
   const tools = (
     <>
       <SearchForm>
@@ -76,7 +87,7 @@ export function SharedList<Item>(props: ListProps<Item>) {
                 {count(items.length)} of {count(total)} shown
               </p>
             )}
-            <Table columns={columns} items={items} keyOf={keyOf} buttons={buttons} empty={empty} />
+            <Table columns={columns} items={items} keyOf={keyOf} buttons={actions} empty={empty} />
             <Pager pages={pages} next={next} />
           </>
         )}
@@ -93,7 +104,7 @@ function IgnoringNodes({ setting }: { setting: keyof typeof HAS_SETTING }) {
   const who = ids.length === running.length ? 'all mail nodes' : shortList(ids, NODES_SHOWN);
   return (
     <p class="problem" role="status">
-      This list is ignored by {who}. To use it, set <code>{setting}</code> there and send SIGHUP.
+      This list is ignored by {who}. {ADVICE[setting]}
     </p>
   );
 }

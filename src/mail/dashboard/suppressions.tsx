@@ -1,5 +1,6 @@
 // The suppressed recipients, and the forms that add and remove them.
 
+import type { Precondition } from '../../dashboard/as-shown.js';
 import { Button } from '../../dashboard/components/controls.js';
 import { confirmAction, showResult } from '../../dashboard/components/dialog.js';
 import type { TableColumn } from '../../dashboard/components/table.js';
@@ -54,13 +55,14 @@ async function add(shownLogin = ''): Promise<void> {
   await showResult(TITLE, null, result.warnings);
 }
 
-function removeButton({ address, login }: Suppression) {
+function removeButton({ address, login }: Suppression, requires: Precondition) {
   const whose = login === undefined ? 'for everybody' : `for the login ${login}`;
   const remove = (): Promise<boolean> =>
     confirmAction({
       title: `Remove ${address}`,
       text: `This removes its entry ${whose}. Any other entries of this address stay.`,
       verb: 'Remove',
+      requires,
       run: () =>
         api.change(MAIL_ACTIONS.removeSuppression, { address, login: login ?? ':everybody' }),
       done: `The entry of ${address} is removed.`,
@@ -85,6 +87,7 @@ export function Suppressions() {
       hasLoginFilter
       columns={suppressionColumns}
       keyOf={(entry) => `${entry.address} ${entry.login ?? ''}`}
+      versionOf={({ source, addedAt }) => [source, addedAt]}
       add={mayWrite && <Button onClick={() => add(login)}>Add addresses</Button>}
       buttons={mayWrite && removeButton}
     >

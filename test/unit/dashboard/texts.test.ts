@@ -113,6 +113,10 @@ it('the summary names the leader and unreachable nodes', () => {
   expect(summaryOf(one)).toEqual({ tone: 'odd', text: 'a leads. c does not answer.' });
   const two = overview([member('a'), dead('b'), dead('c')], 'no_quorum');
   expect(summaryOf(two).text).toBe('No leader: b and c do not answer. Writes wait.');
+  const stranded = member('a', { report: { problem: 'no leader', disk: {} } as Member['report'] });
+  expect(summaryOf(overview([stranded, dead('b'), dead('c')], 'no_quorum'))).toEqual(
+    summaryOf(two),
+  );
   expect(summaryOf(overview(all, 'no_quorum')).text).toContain('an election is under way');
   const stopped = member('c', { status: 'dead', stopped: true });
   expect(summaryOf(overview([member('a'), member('b'), stopped], 'degraded')).text).toBe(

@@ -98,8 +98,8 @@ export async function clusterMemory(viewer: Viewer, query: MemoryQuery): Promise
   };
 }
 
-export async function clusterKeyRules(viewer: Viewer): Promise<KeyRulesReport> {
-  const { answers, missing } = await askAllShards(viewer, 'rules', null);
+export async function clusterKeyRules(viewer: Viewer, rulesOnly = false): Promise<KeyRulesReport> {
+  const { answers, missing } = await askAllShards(viewer, 'rules', { rulesOnly });
   const rules = mergeRows(
     answers.flatMap((shard) => shard.rules),
     ({ source, kind, name }) => `${source} ${kind} ${name}`,

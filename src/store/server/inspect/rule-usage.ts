@@ -22,7 +22,10 @@ function emptyTally(kind: Tally['kind'], name: string, source: Tally['source']):
   };
 }
 
-export function measureRules({ server }: Viewer): Promise<KeyRulesReport> {
+/** With `rulesOnly`, no keys are scanned. A member of 0.13.0 sends null, and ignores a query. */
+export type RulesQuery = { readonly rulesOnly: boolean } | null;
+
+export function measureRules({ server }: Viewer, query: RulesQuery): Promise<KeyRulesReport> {
   const { machine } = server.group;
   const { keyspace } = machine;
   const { keyRules } = machine.settings;
@@ -39,7 +42,7 @@ export function measureRules({ server }: Viewer): Promise<KeyRulesReport> {
   const keepsOthers = keyRules.hasCachePrefixes || evictionScope(server) === 'none';
   const others = emptyTally(keepsOthers ? 'kept' : 'cache', '', 'none');
   return paced(server, async (pacer) => {
-    for (const db of keyspace.databases) {
+    for (const db of query?.rulesOnly ? [] : keyspace.databases) {
       const now = server.group.now();
       for (let slot = 0; slot < db.table.slotCount; slot++) {
         if (pacer.due) await pacer.rest();

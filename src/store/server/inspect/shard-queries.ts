@@ -17,7 +17,7 @@ const ANSWER_TIMEOUT_MS = PROFILE_MS_MAX + 5000;
 const HANDLERS = {
   search: searchShard,
   memory: measureShard,
-  rules: (viewer: Viewer, _query: null) => measureRules(viewer),
+  rules: measureRules,
   value: readValue,
   change: changeKey,
   cpu: profileMembers,
