@@ -125,7 +125,8 @@ describe.skipIf(!HAS_BROWSER)('the dashboard', () => {
     await waitForSummary(page, 'All 3 nodes answer');
     const dialog = other.page.getByRole('dialog');
     await dialog.getByRole('button', { name: `Remove ${spare.id}` }).click();
-    await dialog.getByText(`${spare.id} is not a member`).waitFor();
+    // The page compares the members first, but its node caches them for a second.
+    await dialog.getByText(/has changed since it was shown|is not a member/).waitFor();
     await other.page.close();
     expect(errors).toEqual([]);
     await page.close();
