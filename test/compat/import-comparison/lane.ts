@@ -78,6 +78,9 @@ export class Lane {
       return 'equal';
     }
     if (scenario.hazard !== null && STOPS[scenario.hazard].test(reason)) return 'stopped';
+    const words = scenario.duringCopy.flatMap(({ commands }) => commands.flat());
+    const mayAbortSnapshot = words.some((word) => word.includes('FLUSHALL'));
+    if (mayAbortSnapshot && reason.includes('lost the replication link')) return 'stopped';
     throw new Error(`the import stopped: ${reason}`);
   }
 
