@@ -187,6 +187,38 @@ describe.skipIf(!HAS_REDIS)('helios-cli export', () => {
     expect(await helios.lrange('app:jobs', 0, -1)).toEqual(['three']);
   }, 60_000);
 
+  it('remembers an import under any address, and after an export to another server', async () => {
+    const { port, helios, redis, url } = await bothSides();
+    const third = `redis://127.0.0.1:${(await rig.redis()).port}/0`;
+    await redis.client.rpush('app:jobs', 'one');
+    await cli(port, `import --from ${url}/0 --prefix app: --scan`);
+    await cli(port, `export --to ${third} --prefix app:`);
+    await cli(port, 'export --delete');
+    expect(await cli(port, `import --from ${url}/0 --prefix app: --scan`, 1)).toMatch(/--again/);
+    await cli(port, `import --from ${third} --prefix app: --scan`);
+    await helios.del('app:jobs');
+    const alias = third.replace('127.0.0.1', 'localhost');
+    expect(await cli(port, `import --from ${alias} --prefix app:j --scan`, 1)).toMatch(/--again/);
+  }, 60_000);
+
+  it("stops before the target evicts another application's keys", async () => {
+    const { port, helios, redis, url } = await bothSides('--maxmemory-policy', 'allkeys-lru');
+    await redis.client.select(1);
+    await fill(redis.client, 'other:', 1_000);
+    // One long member makes Redis keep the whole set in a hash table.
+    const members = ['x'.repeat(70), ...Array.from({ length: 100 }, (_, i) => `m${i}`)];
+    await helios
+      .pipeline(Array.from({ length: 1_000 }, (_, i) => ['sadd', `app:${i}`, members]))
+      .exec();
+    await helios.set('helios:mail:x', 1);
+    const used = Number(/used_memory:(\d+)/.exec(await redis.client.info('memory'))![1]);
+    await ask(redis.port, `CONFIG SET maxmemory ${used + 4_200_000}`);
+    const output = await cli(port, `export --to ${url}/0`, 1);
+    expect(await redis.client.info('stats')).toContain('evicted_keys:0');
+    expect(output).toMatch(/warning: there are 1,001 keys .* is out of memory/s);
+    expect(output).toMatch(/warning: Helios's mail nodes .* "helios:mail:x"/);
+  });
+
   it('leaves the keys whole when it is killed, and doctor tells the way back', async () => {
     const { port, helios, redis } = await bothSides();
     await fill(helios, 'a,{b}:', 10);

@@ -2,10 +2,11 @@
 
 import { hasErrorCode, isErrorReply, isUnknownCommand } from '../../base/protocol/error-replies.js';
 import { keyCounts, parseInfo } from '../../base/protocol/info-reply.js';
+import { isInternalKey } from '../../base/protocol/internal-names.js';
 import { bytesText, formatDuration, pluralize } from '../../base/text/quantities.js';
 import { hasAnyPrefix } from '../../store/keyspace/database.js';
 import { prefixesOf } from '../../store/keyspace/key-part.js';
-import { type Value, valueBytes } from '../../store/keyspace/value.js';
+import type { Value } from '../../store/keyspace/value.js';
 import { isPortableDump } from '../../store/storage/rdb/dump.js';
 import { CliError } from '../frame/errors.js';
 import { refuseRepetition } from '../import/history.js';
@@ -18,12 +19,11 @@ import { bytesOf } from '../import/target.js';
 import { UserFence, withoutFence } from '../import/user-fence.js';
 import { WriteFence } from '../import/write-fence.js';
 import type { ExportJob } from './job.js';
+import { sizeRange } from './target-memory.js';
 
 /** Expiries are copied as points in time, so the clocks must agree this well. */
 export const CLOCK_TOLERANCE_MS = 2_000;
 const EXAMPLES_MAX = 3;
-/** What Redis needs for a key besides its name and value. */
-const KEY_OVERHEAD_BYTES = 50;
 
 /** Values that only newer servers hold, and a command that comes with each. */
 const FEATURES = {
@@ -144,14 +144,18 @@ async function surveyKeys(job: ExportJob, report: CheckReport, room: number): Pr
   const special = { hash: new KeySample(), stream: new KeySample() };
   let unmatched = part.prefixes;
   let keys = 0;
-  let bytes = 0;
+  const size = { least: 0, most: 0 };
+  const own = new KeySample();
   for await (const page of shards.pages(part)) {
     for (const { key, dump } of page) {
       const name = key.latin1Slice();
       const value = dump === null ? undefined : decodeDump(name, dump.latin1Slice());
       if (value === undefined) continue;
       keys++;
-      bytes += KEY_OVERHEAD_BYTES + key.length + valueBytes(value);
+      const { least, most } = sizeRange(key, value);
+      size.least += least;
+      size.most += most;
+      if (part.prefixes.length === 0 && isInternalKey(name)) own.add(key);
       if (hasAnyPrefix(name, unmatched)) unmatched = unmatched.filter((at) => !name.startsWith(at));
       if (!isPortableDump(dump!)) special[featureOf(value)].add(key);
     }
@@ -170,9 +174,15 @@ async function surveyKeys(job: ExportJob, report: CheckReport, room: number): Pr
   }
   // With --replace, the export of a mistyped part would only delete keys.
   if (keys === 0) report.add('problem', `the part has no keys in database ${part.db} of Helios`);
-  const need = `${pluralize(keys, 'key')} to export, which need about ${bytesText(bytes)}`;
-  if (bytes <= room) report.add('note', `there are ${need}`);
-  else report.add('problem', `there are ${need}: raise maxmemory on ${destination.server.address}`);
+  if (own.count > 0) {
+    const text = `Helios's mail nodes and libraries have ${own}, and stop working once those are`;
+    report.add('warning', `${text} read-only. If they stay, export with --prefix`);
+  }
+  const range = `${bytesText(size.least)} to ${bytesText(size.most)}`;
+  const need = `there are ${pluralize(keys, 'key')} to export, which need ${range}`;
+  const advice = `${need}: raise maxmemory on ${destination.server.address}`;
+  if (size.most <= room) report.add('note', need);
+  else report.add(size.least <= room ? 'warning' : 'problem', advice);
 }
 
 function featureOf(value: Value): keyof typeof FEATURES {

@@ -3,11 +3,12 @@
 import { CliError } from '../frame/errors.js';
 import { isSameValue } from '../import/comparison.js';
 import { serverTime } from '../import/info.js';
-import { type DumpedPage, pageBytes } from '../import/key-scan.js';
+import type { DumpedPage } from '../import/key-scan.js';
 import { quoteKey } from '../import/large-values.js';
 import { addLibraries } from '../import/libraries.js';
 import { CLOCK_TOLERANCE_MS, librarySides } from './checks.js';
 import type { ExportJob } from './job.js';
+import { MemoryWatch } from './target-memory.js';
 
 /** Returns the number of keys. */
 export async function copyPart(job: ExportJob): Promise<number> {
@@ -17,9 +18,11 @@ export async function copyPart(job: ExportJob): Promise<number> {
     await destination.checkStable();
     if (replaces) await deleteOldKeys(job);
     await addLibraries(librarySides(job));
-    const copied = await copyKeys(job);
+    const memory = await MemoryWatch.start(destination);
+    const copied = await copyKeys(job, memory);
     await destination.awaitReplicas();
     await compareKeys(job);
+    await memory.checkNoEviction();
     await refuseOtherKeys(job, copied);
     await destination.checkStable();
     await shards.finish();
@@ -42,14 +45,11 @@ async function deleteOldKeys({ destination, progress }: ExportJob): Promise<void
   }
 }
 
-async function copyKeys({ shards, destination, part, progress }: ExportJob): Promise<number> {
-  const hasLimit = (await destination.freeBytes()) < Infinity;
+async function copyKeys(job: ExportJob, memory: MemoryWatch): Promise<number> {
+  const { shards, destination, part, progress } = job;
   let copied = 0;
   for await (const page of shards.pages(part)) {
-    // The check before the copy only had an estimate.
-    if (hasLimit && 2 * pageBytes(page) > (await destination.freeBytes())) {
-      throw new CliError(`${destination.server.address} is out of memory: raise its maxmemory`);
-    }
+    await memory.checkRoomFor(page);
     await destination.write(page);
     copied += page.filter(({ dump }) => dump !== null).length;
     progress(`${copied} keys copied`);

@@ -28,14 +28,22 @@ export async function refuseRepetition(
     if (isUnsupported(error)) return [];
     throw error;
   });
-  // One server can have several addresses, so the same part counts whatever its peer.
-  const isSameData = (old: FinishedTransfer): boolean => old.peer === peer || isSamePart(old, part);
+  // One server can have several addresses. But other applications may join an imported database.
+  const isSameData = (old: FinishedTransfer): boolean =>
+    old.peer === peer || isSamePart(old, part) || old.prefixes.length > 0;
   for (const prefix of prefixesOf(part)) {
     const keys = { db: part.db, prefixes: [prefix] };
-    const last = history.findLast((old) =>
-      old.kind === kind ? isSameData(old) && overlaps(old, keys) : covers(old, keys),
+    // A transfer in the other direction refreshes only the copy of its own peer.
+    const isUndone = (old: FinishedTransfer, at: number): boolean =>
+      history
+        .slice(at)
+        .filter((later) => later.kind !== kind && covers(later, keys))
+        .some((later) => later.peer === peer || old.peer !== peer);
+    const last = history.findLast(
+      (old, at) =>
+        old.kind === kind && isSameData(old) && overlaps(old, keys) && !isUndone(old, at),
     );
-    if (last?.kind !== kind) continue;
+    if (last === undefined) continue;
     throw new CliError(
       `an ${kind} of these keys ${kind === 'import' ? 'from' : 'to'} ${last.peer} finished at ` +
         `${new Date(last.at).toISOString()}. Another would bring back the keys of that time, ` +

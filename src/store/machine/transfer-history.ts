@@ -14,9 +14,9 @@ export class TransferHistory implements TransferHost, StatePart {
   readonly since = EXPORT_LEVEL;
   records: readonly FinishedTransfer[] = [];
 
-  /** Replaces the records of the parts that it covers. */
+  /** Replaces the same peer's records of the parts that it covers. */
   add(record: FinishedTransfer): void {
-    this.forget((old) => covers(record, old));
+    this.forget((old) => old.peer === record.peer && covers(record, old));
     this.records = [...this.records, record].slice(-RECORDS_MAX);
   }
 
