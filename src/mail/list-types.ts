@@ -23,6 +23,8 @@ export interface LoginSummary {
   readonly overlapUntil: number | null;
   /** The origin of its webhook. The rest of the URL may contain a token. */
   readonly webhook?: string | undefined;
+  /** Changes with the webhook's URL and secret, and reveals neither. */
+  readonly webhookVersion?: string | undefined;
   /** Absent if no event waits for the webhook, and none was dropped. */
   readonly webhookHealth?: WebhookHealth | undefined;
 }

@@ -294,6 +294,16 @@ function testRepeatedFailures(): void {
     expect([await idsIn(queue, 'dead'), await idsIn(queue, 'ready')]).toEqual([[ids[0]], [ids[1]]]);
   });
 
+  it('spares a schedule that was added during "Delete queue"', async () => {
+    const { page } = await withDeadJobs('planned', 1);
+    const confirm = await ask(page, 'Delete queue', 'Delete planned');
+    const url = `http://127.0.0.1:${httpPort(store)}/v1/queues/planned/schedules`;
+    await fetch(`${url}/nightly`, { method: 'PUT', body: '{"payload":1,"cron":"0 3 * * *"}' });
+    await confirm();
+    await page.getByText(/has changed since|planned was deleted/).waitFor();
+    expect(await (await fetch(url)).json()).toMatchObject({ schedules: [{ name: 'nightly' }] });
+  });
+
   it('deletes a queue with jobs in every state, while a worker takes one', async () => {
     const { queue, page } = await withDeadJobs('mixed', 1);
     await queue.admin.hold(await add(queue, 1));

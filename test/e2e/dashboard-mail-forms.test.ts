@@ -275,6 +275,8 @@ describe.skipIf(!HAS_BROWSER)('the mail forms of the dashboard', { timeout: 120_
   it.each([
     ['Logins', 'Senders', 'logins senders shop example.net'],
     ['Logins', 'Remove', 'logins rotate shop'],
+    ['Logins', 'Disable', 'logins disable shop --hold'],
+    ['Logins', 'Remove webhook', 'logins webhook set shop http://127.0.0.1:1/theirs'],
     ['Domains', 'Remove', 'domains rotate shop.test'],
     ['Limits', 'Edit', 'set-limit quota shop 7'],
     ['Suppressions', 'Remove', 'suppressions remove shop@b.test;suppressions add shop@b.test'],
@@ -282,6 +284,8 @@ describe.skipIf(!HAS_BROWSER)('the mail forms of the dashboard', { timeout: 120_
     await rig.smtp('logins add shop --senders any');
     await rig.smtp('set-limit quota shop 5');
     await rig.smtp('suppressions add shop@b.test');
+    if (label === 'Remove webhook')
+      await rig.smtp('logins webhook set shop http://127.0.0.1:1/mine');
     if (section === 'Domains') {
       rig.publish((await rig.smtp('domains add shop.test')).records);
       await rig.cli(`smtp domains check --dns ${rig.dns.address}`);

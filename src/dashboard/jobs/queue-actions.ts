@@ -1,8 +1,8 @@
 // Actions on whole job queues.
 
-import type { ApiJob, ApiJobState, Queue, QueueList } from '../../gateway/api-types.js';
+import type { ApiJob, ApiJobState, Queue, QueueList, Schedule } from '../../gateway/api-types.js';
 import { ACTIONS, type ActionRoute } from '../actions.js';
-import type { Precondition } from '../as-shown.js';
+import { asShown, type Precondition } from '../as-shown.js';
 import { confirmAction, optionalNumber } from '../components/dialog.js';
 import type { CountedItems } from '../components/work-list.js';
 import { api, hasStatus } from '../connection.js';
@@ -130,7 +130,12 @@ async function countQueue(queue: string) {
   const active = { ids: all.filter((id) => !resting.has(id)) };
   // Parents are held, and go first: the deletion of a child would make its parent dead.
   const byState = { held, dead, ready: active, leased: active, delayed: active };
-  return { total: all.length, byState };
+  return { total: all.length, byState, schedules: await scheduleNames(queue) };
+}
+
+async function scheduleNames(queue: string): Promise<string[]> {
+  const { schedules } = await api.get<{ schedules: Schedule[] }>(`${queuePath(queue)}/schedules`);
+  return schedules.map(({ name }) => name).sort();
 }
 
 async function deleteWithJobs(queue: string, byState: Record<ApiJobState, CountedItems>) {
@@ -147,11 +152,14 @@ async function deleteWithJobs(queue: string, byState: Record<ApiJobState, Counte
 export async function deleteQueue({ name }: Queue): Promise<boolean> {
   const counted = await countOrReport(countQueue(name));
   if (counted === null) return false;
+  const { total, schedules } = counted;
+  const also = schedules.length > 0 ? ` and ${pluralize(schedules.length, 'schedule')}` : '';
   return confirmAction({
     title: `Delete ${name}`,
-    text: `This deletes ${pluralize(counted.total, 'job')} permanently. Adding a job recreates the queue.`,
+    text: `This deletes ${pluralize(total, 'job')}${also} permanently. Adding a job recreates the queue.`,
     verb: 'Delete queue',
     isDestructive: true,
+    requires: asShown({ data: schedules, read: () => scheduleNames(name) }, (names) => names),
     run: () => deleteWithJobs(name, counted.byState),
     done: `${name} was deleted.`,
   });

@@ -1,6 +1,5 @@
 // The sending domains that the mail nodes share, and the forms that change them.
 
-import type { Precondition } from '../../dashboard/as-shown.js';
 import { Copyable } from '../../dashboard/components/advice.js';
 import { Button } from '../../dashboard/components/controls.js';
 import type { TableColumn } from '../../dashboard/components/table.js';
@@ -9,7 +8,7 @@ import type { Tone } from '../../dashboard/format.js';
 import { useSession } from '../../dashboard/shell/session.js';
 import type { CheckedDomain, DnsCheck } from '../list-types.js';
 import { confirmSealedChange } from './sealed-changes.js';
-import { SharedList, timeOr } from './shared-list.js';
+import { SharedList, timeOr, type Unchanged } from './shared-list.js';
 
 /** Longer than the mail nodes need to recheck a full list of domains. */
 const REPORT_AGE_MS_MAX = 48 * 3_600_000;
@@ -80,7 +79,8 @@ function add() {
   });
 }
 
-function domainButtons({ name }: CheckedDomain, requires: Precondition) {
+function domainButtons({ name }: CheckedDomain, unchanged: Unchanged<CheckedDomain>) {
+  const requires = unchanged(({ keys }) => keys.map(({ publicKey }) => publicKey));
   const path = `/domains/${encodeURIComponent(name)}`;
   const check = () =>
     confirmSealedChange<{ notes: readonly string[] }>({
@@ -135,7 +135,6 @@ export function Domains() {
       searchLabel="Domain"
       columns={domainColumns}
       keyOf={({ name }) => name}
-      versionOf={({ keys }) => keys.map(({ publicKey }) => publicKey)}
       add={mayWrite && <Button onClick={add}>Add domain</Button>}
       buttons={mayWrite && domainButtons}
     >

@@ -11,7 +11,7 @@ import { useSession } from '../../dashboard/shell/session.js';
 import type { LoginSummary } from '../list-types.js';
 import { removeWebhook, setWebhook, testWebhook, webhookCell } from './login-webhook.js';
 import { confirmSealedChange } from './sealed-changes.js';
-import { SharedList, timeOr } from './shared-list.js';
+import { SharedList, timeOr, type Unchanged } from './shared-list.js';
 
 const SENDERS_SHOWN = 5;
 const PURGED = 'its mail, history, suppressions, statistics and limits';
@@ -88,12 +88,12 @@ function rotate({ name }: LoginSummary, requires: Precondition) {
   });
 }
 
-/** It is urgent and can be undone, so it has no precondition. */
-function disable({ name }: LoginSummary) {
+function disable({ name }: LoginSummary, requires: Precondition) {
   return confirmSealedChange({
     title: `Disable ${name}`,
     text: 'The login stops working, even in open sessions.',
     verb: 'Disable',
+    requires,
     isDestructive: true,
     fields: [{ name: 'hold', label: 'Put its queued mail on hold', type: 'checkbox' }],
     request: ({ hold }) => ({
@@ -156,22 +156,27 @@ function purgeRemoved() {
   });
 }
 
-function loginButtons(login: LoginSummary, requires: Precondition) {
-  const button = (label: string, open: typeof remove) => (
-    <Button about={login.name} onClick={() => open(login, requires)}>
-      {label}
-    </Button>
-  );
+function loginButtons(login: LoginSummary, unchanged: Unchanged<LoginSummary>) {
+  const button = (label: string, open: typeof remove, ...fields: (keyof LoginSummary)[]) => {
+    const requires = unchanged((each) => fields.map((field) => each[field]));
+    return (
+      <Button about={login.name} onClick={() => open(login, requires)}>
+        {label}
+      </Button>
+    );
+  };
   const isStored = login.passwordSetAt !== null;
   return (
     <>
-      {isStored && button('Senders', setSenders)}
-      {isStored && button('Rotate', rotate)}
-      {isStored && button('Webhook', setWebhook)}
+      {isStored && button('Senders', setSenders, 'senders')}
+      {isStored && button('Rotate', rotate, 'passwordSetAt', 'state')}
+      {isStored && button('Webhook', setWebhook, 'webhookVersion')}
       {login.webhook && button('Test webhook', testWebhook)}
-      {login.webhook && button('Remove webhook', removeWebhook)}
-      {login.state === 'enabled' ? button('Disable', disable) : button('Enable', enable)}
-      {button('Remove', remove)}
+      {login.webhook && button('Remove webhook', removeWebhook, 'webhookVersion')}
+      {login.state === 'enabled'
+        ? button('Disable', disable, 'state')
+        : button('Enable', enable, 'state', 'senders', 'passwordSetAt')}
+      {button('Remove', remove, 'state', 'senders', 'passwordSetAt', 'webhookVersion')}
     </>
   );
 }
@@ -186,7 +191,6 @@ export function Logins() {
       searchLabel="Name"
       columns={loginColumns}
       keyOf={({ name }) => name}
-      versionOf={(login) => [login.state, login.senders, login.passwordSetAt, login.webhook]}
       add={
         mayWrite && (
           <>

@@ -37,7 +37,18 @@ const TARGET_LABELS: Readonly<Record<string, string>> = {
 const USER_LIMIT = 'limits: [{ name: quota, of: messages, by: user, max: 1000, per: 1h }]';
 
 /** Without `old`, adds an override. */
-function edit(limit: string, label?: string, old?: Override, requires?: Precondition) {
+function edit(
+  { name: limit, of, by, rule }: Partial<ConfiguredLimit> & { name: string },
+  old?: Override,
+  requires?: Precondition,
+) {
+  const label = old ? undefined : TARGET_LABELS[by ?? ''];
+  const burstField = {
+    name: 'burst',
+    label: 'Burst',
+    value: old?.burst ?? '',
+    hint: 'Default: the maximum.',
+  };
   return confirmAction({
     title: old ? `Override of ${limit} for ${old.target}` : `Add an override of ${limit}`,
     text: 'It applies on all mail nodes and policy servers.',
@@ -50,7 +61,7 @@ function edit(limit: string, label?: string, old?: Override, requires?: Precondi
         label: 'Maximum',
         value: old?.max ?? '',
         isRequired: true,
-        hint: 'A number, a size, or unlimited.',
+        hint: `${of === 'bytes' ? 'A size' : 'A number'}, or unlimited.`,
       },
       {
         name: 'per',
@@ -58,7 +69,7 @@ function edit(limit: string, label?: string, old?: Override, requires?: Precondi
         value: old?.per ?? '',
         hint: "Such as 1h. Default: the limit's.",
       },
-      { name: 'burst', label: 'Burst', value: old?.burst ?? '', hint: 'Default: the maximum.' },
+      ...(old?.burst || rule?.endsWith('token-bucket') ? [burstField] : []),
     ],
     run: ({ per, burst, ...values }) =>
       api.change(MAIL_ACTIONS.setOverride, {
@@ -72,8 +83,13 @@ function edit(limit: string, label?: string, old?: Override, requires?: Precondi
   });
 }
 
-function overrideButtons(override: Override, list: Polled<{ overrides: readonly Override[] }>) {
+function overrideButtons(
+  override: Override,
+  list: Polled<{ overrides: readonly Override[] }>,
+  limits: readonly ConfiguredLimit[] = [],
+) {
   const { limit, target } = override;
+  const configured = limits.find(({ name }) => name === limit) ?? { name: limit };
   const requires = asShown(list, ({ overrides }) =>
     overrides.find((each) => each.limit === limit && each.target === target),
   );
@@ -89,7 +105,7 @@ function overrideButtons(override: Override, list: Polled<{ overrides: readonly 
     });
   return (
     <>
-      <Button about={about} onClick={() => edit(limit, undefined, override, requires)}>
+      <Button about={about} onClick={() => edit(configured, override, requires)}>
         Edit
       </Button>
       <Button about={about} onClick={remove}>
@@ -99,11 +115,15 @@ function overrideButtons(override: Override, list: Polled<{ overrides: readonly 
   );
 }
 
+function useLimits() {
+  return useApi<{ limits: readonly ConfiguredLimit[] }>('v1/mail/limits', POLLING);
+}
+
 export function ConfiguredLimits() {
   const { mayWrite } = useSession();
-  const list = useApi<{ limits: readonly ConfiguredLimit[] }>('v1/mail/limits', POLLING);
-  const add = ({ name, by }: ConfiguredLimit) => (
-    <Button about={name} onClick={() => edit(name, TARGET_LABELS[by])}>
+  const list = useLimits();
+  const add = (limit: ConfiguredLimit) => (
+    <Button about={limit.name} onClick={() => edit(limit)}>
       Add override
     </Button>
   );
@@ -132,6 +152,7 @@ export function ConfiguredLimits() {
 export function Overrides() {
   const { mayWrite } = useSession();
   const list = useApi<{ overrides: readonly Override[] }>('v1/mail/overrides', POLLING);
+  const limits = useLimits().data?.limits;
   return (
     <Card title="Overrides">
       <Loaded from={list}>
@@ -140,7 +161,7 @@ export function Overrides() {
             columns={columns}
             items={overrides}
             keyOf={({ limit, target }) => `${limit} ${target}`}
-            buttons={mayWrite && ((override) => overrideButtons(override, list))}
+            buttons={mayWrite && ((override) => overrideButtons(override, list, limits))}
             empty={<Empty title="No limit has an override" />}
           />
         )}

@@ -15,6 +15,9 @@ import type { MailNode } from '../base/node-types.js';
 import type { ListPage } from '../list-types.js';
 import { SettingAdvice } from './setting-advice.js';
 
+/** `pick` selects what must not have changed in a row when its action runs. */
+export type Unchanged<Item> = (pick: (item: Item) => unknown) => Precondition;
+
 interface ListProps<Item> {
   readonly title: string;
   readonly path: string;
@@ -25,9 +28,7 @@ interface ListProps<Item> {
   readonly searchHint?: string;
   readonly columns: readonly TableColumn<Item>[];
   readonly keyOf: (item: Item) => string;
-  /** What must not have changed when the action of a row's button runs. */
-  readonly versionOf: (item: Item) => unknown;
-  readonly buttons: ((item: Item, requires: Precondition) => ComponentChildren) | false;
+  readonly buttons: ((item: Item, unchanged: Unchanged<Item>) => ComponentChildren) | false;
   /** The button that adds an item. */
   readonly add: ComponentChildren;
   readonly hasLoginFilter?: boolean;
@@ -48,7 +49,7 @@ const ADVICE = {
 };
 
 export function SharedList<Item>(props: ListProps<Item>) {
-  const { title, path, searchLabel, columns, keyOf, versionOf, buttons, add, children } = props;
+  const { title, path, searchLabel, columns, keyOf, buttons, add, children } = props;
   const { params } = useUrl();
   const { find } = params;
   const filter = { find, applies_to: props.hasLoginFilter ? params.login : undefined };
@@ -57,8 +58,10 @@ export function SharedList<Item>(props: ListProps<Item>) {
     withQuery(path, { ...filter, cursor: pages.cursors.at(-1) }),
     POLLING,
   );
-  const rowAsShown = (row: Item) =>
-    asShown(list, ({ items }) => items.filter((each) => keyOf(each) === keyOf(row)).map(versionOf));
+  const rowAsShown =
+    (row: Item): Unchanged<Item> =>
+    (pick) =>
+      asShown(list, ({ items }) => items.filter((each) => keyOf(each) === keyOf(row)).map(pick));
   const actions = buttons && ((row: Item) => buttons(row, rowAsShown(row)));
   const tools = (
     <>

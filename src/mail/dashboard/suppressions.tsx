@@ -1,6 +1,5 @@
 // The suppressed recipients, and the forms that add and remove them.
 
-import type { Precondition } from '../../dashboard/as-shown.js';
 import { Button } from '../../dashboard/components/controls.js';
 import { confirmAction, showResult } from '../../dashboard/components/dialog.js';
 import type { TableColumn } from '../../dashboard/components/table.js';
@@ -13,7 +12,7 @@ import { useSession } from '../../dashboard/shell/session.js';
 import type { Suppression } from '../list-types.js';
 import { MAIL_ACTIONS } from './actions.js';
 import { ADDRESS_HINT } from './queue-actions.js';
-import { SharedList, timeOr } from './shared-list.js';
+import { SharedList, timeOr, type Unchanged } from './shared-list.js';
 
 const TITLE = 'Suppress addresses';
 
@@ -55,7 +54,8 @@ async function add(shownLogin = ''): Promise<void> {
   await showResult(TITLE, null, result.warnings);
 }
 
-function removeButton({ address, login }: Suppression, requires: Precondition) {
+function removeButton({ address, login }: Suppression, unchanged: Unchanged<Suppression>) {
+  const requires = unchanged(({ source, addedAt }) => [source, addedAt]);
   const whose = login === undefined ? 'for everybody' : `for the login ${login}`;
   const remove = (): Promise<boolean> =>
     confirmAction({
@@ -87,7 +87,6 @@ export function Suppressions() {
       hasLoginFilter
       columns={suppressionColumns}
       keyOf={(entry) => `${entry.address} ${entry.login ?? ''}`}
-      versionOf={({ source, addedAt }) => [source, addedAt]}
       add={mayWrite && <Button onClick={() => add(login)}>Add addresses</Button>}
       buttons={mayWrite && removeButton}
     >

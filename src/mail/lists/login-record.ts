@@ -80,5 +80,10 @@ export function summarizeLogin(login: LoginRecord): LoginSummary {
     passwordSetAt: login.password?.setAt ?? null,
     overlapUntil: login.previous?.until || null,
     webhook: login.webhook && new URL(login.webhook.url).origin,
+    webhookVersion: login.webhook && versionOf(login.webhook),
   };
+}
+
+function versionOf({ url, key }: LoginWebhook): string {
+  return createHash('sha256').update(`${key} ${url}`).digest('base64url').slice(0, 12);
 }

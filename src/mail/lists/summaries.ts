@@ -27,6 +27,7 @@ const loginSchema = z.object({
   passwordSetAt: time.nullable(),
   overlapUntil: time.nullable(),
   webhook: z.string().optional(),
+  webhookVersion: z.string().optional(),
 });
 
 const keySchema = z.object({
