@@ -105,8 +105,14 @@ function wasOverruled(world: MailWorld, to: string): boolean {
   );
   // The store may learn of the node's delivery after the peer's.
   const until = (nextDelivery?.at ?? Infinity) + TRANSACTION_MS;
+  // An outage delays the peer's report until the store is back.
+  const outages = ledger.disturbances.filter(({ kind }) => kind === 'outage');
+  const reportedAt = (at: number): number =>
+    outages.find(({ from, to }) => from < at + TRANSACTION_MS && to > at)?.to ?? at;
   return copies
-    .filter(({ process, at }) => process !== own.process && at > own.at - TRANSACTION_MS)
+    .filter(
+      ({ process, at }) => process !== own.process && reportedAt(at) > own.at - TRANSACTION_MS,
+    )
     .some((copy) => copy.at < until && wasRefusedFor(world, own.process, copy));
 }
 
