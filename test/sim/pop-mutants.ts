@@ -206,8 +206,8 @@ export const POP_MUTANTS: readonly Mutant[] = [
   {
     name: 'return-obeys-the-memory-limit',
     file: 'store/machine/machine.ts',
-    from: '        context.db = db;',
-    to: '        if (context.outOfMemory) return null;',
+    from: '      run: (db, args) => this.#runUnchecked(db, args),',
+    to: 'run: (db, args) => (this.#writeContext.outOfMemory ? null : this.#runUnchecked(db, args)),',
     profile: 'pop-rules',
   },
   {
