@@ -277,3 +277,5 @@ export const DECLARED_LIMITS_LEVEL = 13;
 export const ATOMIC_IMPORT_REFUSAL_LEVEL = 13;
 /** Adds EXPORT and IMPORT HISTORY, and the record of finished imports and exports. */
 export const EXPORT_LEVEL = 13;
+/** Scripts find Valkey's version constants, and slow library calls cost more fuel. */
+export const LIBRARY_FUEL_LEVEL = 13;

@@ -155,7 +155,8 @@ const DIAGNOSES: Record<Exclude<Detachment, 'fenced'>, Pick<Finding, 'what' | 'a
   unresponsive: {
     what: 'is connected, but does not respond to its peers',
     advice:
-      'Look for a long command or a frozen process, and for a firewall that blocks one direction between the Raft ports.',
+      'A long script or command ends by itself, so check again in a minute. ' +
+      'Otherwise look for a frozen process, or a firewall that blocks one direction between the Raft ports.',
   },
   'other cluster': {
     what: 'belongs to a different cluster',

@@ -1,9 +1,35 @@
-// `doctor` checks for scripts that were suspended because they exhaust their budget.
+// `doctor` checks for scripts that have stalled their shard, or were suspended for that.
 
+import { formatDuration } from '../base/text/quantities.js';
 import { listIn, type StoreView } from './cluster-view.js';
 import type { Finding } from './findings.js';
 
-export function scriptFindings({ members }: StoreView): Finding[] {
+export function scriptFindings(view: StoreView): Finding[] {
+  return [...suspensionFindings(view), ...stallFindings(view)];
+}
+
+/** Every member runs a script that may write, so several report the same one. */
+function stallFindings({ members }: StoreView): Finding[] {
+  const findings = new Map<string, Finding>();
+  for (const value of members.flatMap(({ info }) => listIn(info, 'stalling_script'))) {
+    const [, name, user, stopped, age] =
+      /^name=(\w+),user=([^,]*),stopped=(\d),age=(\d+)/.exec(value) ?? [];
+    if (name === undefined) continue;
+    const ago = `${formatDuration(1000 * Number(age))} ago`;
+    const end = stopped === '1' ? 'was stopped' : 'finished';
+    findings.set(name, {
+      level: 'warning',
+      member: '',
+      what: `script ${name}${user && ` of user ${user}`} began ${ago}, and made all clients wait until it ${end}`,
+      advice:
+        'SCRIPT SHOW or FUNCTION LIST WITHCODE prints the code. Fix an endless loop, or split the ' +
+        'work into batches. A lower busy-reply-threshold stops such a script sooner.',
+    });
+  }
+  return [...findings.values()];
+}
+
+function suspensionFindings({ members }: StoreView): Finding[] {
   /** By script, scope and key, because several members report the same suspension. */
   const findings = new Map<string, Finding>();
   for (const value of members.flatMap(({ info }) => listIn(info, 'suspended_script'))) {

@@ -118,6 +118,7 @@ export const INFO_LISTS = [
   'raft_peer',
   'raft_refusal',
   'readonly_part',
+  'stalling_script',
   'suspended_script',
   'tls_client_certificate',
 ] as const;

@@ -66,19 +66,34 @@ export const POWERS_OF_TEN = [
 ];
 /** Two decimals with this many digits are further apart than adjacent doubles. */
 const FAST_DIGITS_MAX = 15;
+const HIGH_DIGITS = 9;
+/** Grisu2 knows the interval to a thousandth of its width. */
+const INTERVAL_ERROR = 0.004;
 const DEKKER_SPLITTER = 2 ** 27 + 1;
 
 /**
- * Fast path: reuses JavaScript's digits when Grisu2 must agree. That holds if there are few digits
- * and they are not near the edge of the rounding interval. Otherwise returns null.
+ * Fast path: reuses JavaScript's digits when Grisu2 must agree. That holds unless they are near the
+ * edge of the rounding interval, or other digits are nearly as close. Otherwise returns null.
  */
 function fastPathDigits(value: number): Digits | null {
   const text = value.toExponential();
   const split = text.indexOf('e');
+  let high = text.charCodeAt(0) - 48;
+  let low = 0;
+  let lowScale = 1;
+  // Two parts, because a double cannot hold 17 digits.
+  for (let at = 2; at < split; at++) {
+    const digit = text.charCodeAt(at) - 48;
+    if (at <= HIGH_DIGITS) high = 10 * high + digit;
+    else {
+      low = 10 * low + digit;
+      lowScale *= 10;
+    }
+  }
   const digits = text[0]! + text.slice(2, split);
   const places = digits.length - 1 - Number(text.slice(split + 1));
-  if (digits.length > FAST_DIGITS_MAX || places <= 0 || places >= POWERS_OF_TEN.length) return null;
-  return isWellInside(value, Number(digits), places) ? { digits, power: -places } : null;
+  if (places <= 0 || places >= POWERS_OF_TEN.length) return null;
+  return isUnambiguous(value, places, high * lowScale, low) ? { digits, power: -places } : null;
 }
 
 /**
@@ -90,26 +105,27 @@ export function shortDecimalPlaces(value: number, placesMax: number): number {
     const scale = POWERS_OF_TEN[places]!;
     const digits = Math.round(value * scale);
     if (digits >= POWERS_OF_TEN[FAST_DIGITS_MAX]!) return 0;
-    if (digits / scale === value) return isWellInside(value, digits, places) ? places : 0;
+    if (digits / scale === value) return isUnambiguous(value, places, digits, 0) ? places : 0;
   }
   return 0;
 }
 
-/** Whether digits / 10^places is far from the edges of the interval that rounds to `value`. */
-function isWellInside(value: number, digits: number, places: number): boolean {
+/** Whether Grisu2 must choose (high + low) / 10^places among the decimals that round to `value`. */
+function isUnambiguous(value: number, places: number, high: number, low: number): boolean {
   const scale = POWERS_OF_TEN[places]!;
-  const error = Math.abs(productError(value, scale, digits));
-  if (error === 0) return true;
+  const error = Math.abs(productError(value, scale, high) - low);
+  if (error === 0 && low === 0) return true;
   // Clearing the fraction leaves the power of two at or below the value.
   scratchView.setFloat64(0, value);
   scratchView.setUint32(0, scratchView.getUint32(0) & 0x7ff00000);
   scratchView.setUint32(4, 0);
   const power = scratchView.getFloat64(0);
-  return value !== power && error < 0.49 * power * Number.EPSILON * scale;
+  const interval = power * Number.EPSILON * scale;
+  return value !== power && error < Math.min(interval, 1) / 2 - INTERVAL_ERROR * interval;
 }
 
 /** Computes a * b - near exactly (Dekker's product). `near` must be very close to a * b. */
-function productError(a: number, b: number, near: number): number {
+export function productError(a: number, b: number, near: number): number {
   const product = a * b;
   const aHigh = a * DEKKER_SPLITTER - (a * DEKKER_SPLITTER - a);
   const aLow = a - aHigh;

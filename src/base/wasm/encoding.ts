@@ -12,6 +12,7 @@ export const SECTION = {
   globals: 6,
   exports: 7,
   code: 10,
+  tags: 13,
 } as const;
 
 /** The kinds of imports and exports. */

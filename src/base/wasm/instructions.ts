@@ -7,6 +7,7 @@ export const I32 = 0x7f;
 export const I64 = 0x7e;
 export const F64 = 0x7c;
 export const V128 = 0x7b;
+export const EXCEPTION = 0x69;
 export const FUNCTION_TYPE = 0x60;
 export const MUTABLE = 1;
 /** The type of a block that leaves no value. */
@@ -17,12 +18,15 @@ export const OP = {
   block: 0x02,
   loop: 0x03,
   if: 0x04,
+  throw: 0x08,
+  throwAgain: 0x0a,
   end: 0x0b,
   branchIf: 0x0d,
   return: 0x0f,
   call: 0x10,
   callIndirect: 0x11,
   select: 0x1b,
+  tryTable: 0x1f,
   localGet: 0x20,
   localSet: 0x21,
   localTee: 0x22,
@@ -47,6 +51,7 @@ export const OP = {
   shiftLeft: 0x74,
   shiftRight: 0x76,
   countOnes64: 0x7b,
+  add64: 0x7c,
   subtract64: 0x7d,
   multiply64: 0x7e,
   xor64: 0x85,
@@ -55,6 +60,7 @@ export const OP = {
   extend64: 0xac,
   truncateDouble64: 0xb0,
   toDouble64: 0xb9,
+  nullReference: 0xd0,
 } as const;
 
 export const VECTOR_OP = {

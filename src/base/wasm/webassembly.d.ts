@@ -6,7 +6,7 @@ declare global {
       constructor(bytes: Uint8Array);
     }
     class Instance {
-      constructor(module: Module, imports: Record<string, Record<string, unknown>>);
+      constructor(module: Module, imports?: Record<string, Record<string, unknown>>);
       readonly exports: Record<string, unknown>;
     }
     class Memory {
@@ -22,6 +22,7 @@ declare global {
     class Global {
       value: number;
     }
+    class Exception {}
     class RuntimeError extends Error {}
   }
 }

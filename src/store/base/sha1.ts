@@ -20,7 +20,11 @@ export function sha1Bytes(bytes: Uint8Array): Uint8Array {
 
 /** The digest of a latin1 string as 40 lower-case hexadecimal digits. */
 export function sha1Hex(text: string): string {
-  return hash('sha1', Buffer.from(text, 'latin1'));
+  return sha1HexOfBytes(Buffer.from(text, 'latin1'));
+}
+
+export function sha1HexOfBytes(bytes: Uint8Array): string {
+  return hash('sha1', bytes);
 }
 
 export function hexadecimal(bytes: Uint8Array): string {

@@ -4,6 +4,8 @@
 // Each step rounds to a 64-bit mantissa, to nearest with ties to even, like the hardware and the C
 // library. It uses BigInt, since a double has 11 bits less.
 
+import { countDigits } from '../keyspace/work.js';
+
 const MANTISSA_BITS = 64;
 /** The exponent of subnormal numbers. */
 const EXPONENT_MIN = -16445;
@@ -79,6 +81,7 @@ export function formatLongDouble(value: LongDouble): string {
 /** Null if the text is not a number, or is finite but out of range (ERANGE in strtold). */
 export function parseLongDouble(text: string): LongDouble | null {
   if (text.length > TEXT_LENGTH_MAX) return null;
+  countDigits(text.length);
   const infinity = INFINITY.exec(text);
   if (infinity !== null) return infinity[1] === '-' ? '-inf' : 'inf';
   const hexadecimal = HEXADECIMAL.exec(text);
@@ -108,6 +111,7 @@ function clampExponent(exponent: number): number {
 function fromDecimal(digits: bigint, exponent: number): FiniteValue | null {
   if (exponent > DECIMAL_EXPONENT_LIMIT) return null;
   if (exponent < -DECIMAL_EXPONENT_LIMIT) return ZERO;
+  countDigits(Math.abs(exponent));
   if (exponent >= 0) return roundRatio(digits * 10n ** BigInt(exponent), 1n, 0);
   return roundRatio(digits, 10n ** BigInt(-exponent), 0);
 }
@@ -159,6 +163,7 @@ function formatFixed(value: FiniteValue): string {
       ? magnitude << BigInt(value.exponent)
       : divideRounded(magnitude, 1n, -value.exponent);
   const digits = scaled.toString().padStart(Number(PRINTED_DECIMALS) + 1, '0');
+  countDigits(digits.length);
   const point = digits.length - Number(PRINTED_DECIMALS);
   const fraction = digits.slice(point).replace(/0+$/, '');
   const text = fraction === '' ? digits.slice(0, point) : `${digits.slice(0, point)}.${fraction}`;

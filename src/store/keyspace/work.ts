@@ -6,8 +6,11 @@
 /** Work units per millisecond of CPU time, roughly. One unit is one Lua instruction. */
 export const WORK_PER_MS = 80_000;
 
-/** A process-wide counter. Only differences are meaningful. */
-export const work = { units: 0 };
+/**
+ * Process-wide counters. Only differences are meaningful. Scripts pay the `surcharges` from
+ * LIBRARY_FUEL_LEVEL on.
+ */
+export const work = { units: 0, surcharges: 0 };
 
 /** Charges for scanning elements and comparing each with `text`. */
 export function countReads(elements: number, text = ''): void {
@@ -37,4 +40,9 @@ export function countCopy(bytes: number): void {
 /** Charges for processing bytes one at a time. */
 export function countBytes(bytes: number): void {
   work.units += Math.floor(bytes / 4);
+}
+
+/** Charges for a conversion between text and a number that has so many exact digits. */
+export function countDigits(digits: number): void {
+  work.surcharges += 300 + 4 * digits;
 }

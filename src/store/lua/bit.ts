@@ -6,9 +6,11 @@ import type { LuaVm } from './lua-vm.js';
 
 /** Adding this leaves the nearest integer (ties to even) in the low bits of the mantissa. */
 const ROUNDING_BIAS = 2 ** 52 + 2 ** 51;
+const FUEL_PER_TOHEX = 40;
 const doubleView = new DataView(new ArrayBuffer(8));
 
 function toInt32(value: number): number {
+  if ((value | 0) === value) return value | 0;
   doubleView.setFloat64(0, value + ROUNDING_BIAS);
   return doubleView.getInt32(4);
 }
@@ -39,7 +41,7 @@ export function bit(vm: LuaVm): Library {
   const argument = (state: number, index: number, name: string): number =>
     toInt32(vm.numberArgument(state, index, name));
   const pushResult = (state: number, value: number): number => {
-    vm.lua.lua_pushnumber(state, value | 0);
+    vm.memory.pushNumber(state, value | 0);
     return 1;
   };
   const functions: Record<string, HostFunction> = {};
@@ -56,14 +58,15 @@ export function bit(vm: LuaVm): Library {
   for (const [name, run] of Object.entries(VARIADIC_OPERATIONS)) {
     functions[name] = (state) => {
       let value = argument(state, 1, name);
-      for (let i = vm.lua.lua_gettop(state); i > 1; i--)
-        value = run(value, argument(state, i, name));
+      vm.surcharge(vm.memory.count(state));
+      for (let i = vm.memory.count(state); i > 1; i--) value = run(value, argument(state, i, name));
       return pushResult(state, value);
     };
   }
   functions.tohex = (state) => {
+    vm.surcharge(FUEL_PER_TOHEX);
     const value = argument(state, 1, 'tohex');
-    const digits = vm.lua.lua_gettop(state) < 2 ? 8 : argument(state, 2, 'tohex');
+    const digits = vm.memory.count(state) < 2 ? 8 : argument(state, 2, 'tohex');
     const count = Math.min(Math.abs(digits), 8);
     const text = (value >>> 0)
       .toString(16)

@@ -1,11 +1,16 @@
 // Decodes JSON to Lua values. Like lua-cjson, it also accepts hexadecimal numbers, inf, nan, and
 // control characters in strings. Error texts contain the token and its position, counted from 1.
 
+import { parseShortDecimal } from '../../base/text/numbers.js';
+import { ByteOutput } from './byte-output.js';
 import type { JsonSettings } from './cjson-settings.js';
 import type { LuaVm } from './lua-vm.js';
 
 const FUEL_PER_TOKEN = 30;
 const FUEL_PER_LEVEL = 100;
+const FUEL_PER_NUMBER_BYTE = 8;
+const FUEL_PER_ESCAPE = 3;
+const FUEL_PER_UNICODE_ESCAPE = 25;
 const NUMBER_PATTERN =
   /[-+]?(?:0x(?:[0-9a-f]+\.?[0-9a-f]*|\.[0-9a-f]+)(?:p[-+]?\d+)?|inf(?:inity)?|nan|(?:\d+\.?\d*|\.\d+)(?:e[-+]?\d+)?)/iy;
 const INVALID_JSON_NUMBER = /\+|-?(?:0[x0-9]|inf|nan)/iy;
@@ -48,14 +53,15 @@ const QUOTE = 0x22;
 const BACKSLASH = 0x5c;
 const MINUS = 0x2d;
 const ZERO = 0x30;
-/** Integers with up to this many digits are exact. */
-const EXACT_DIGITS = 15;
+const POINT = 0x2e;
+const LETTER_U = 0x75;
 
-/** The tokens of one character, by character code. */
-const PUNCTUATION = Array.from(
-  { length: 256 },
-  (_, code) => TOKENS_BY_CHAR[String.fromCharCode(code)],
-);
+function byCode<Entry>(table: Readonly<Record<string, Entry>>): (Entry | undefined)[] {
+  return Array.from({ length: 256 }, (_, code) => table[String.fromCharCode(code)]);
+}
+
+const PUNCTUATION = byCode(TOKENS_BY_CHAR);
+const ESCAPED_BY_CODE = byCode(ESCAPE_CHARACTERS);
 
 const KEYWORDS: readonly (readonly [text: string, token: Token, value: number])[] = [
   ['true', 'T_BOOLEAN', 1],
@@ -74,7 +80,8 @@ export class JsonDecoder {
   #offset = 0;
   #tokenStart = 0;
   /** Null for a string without escapes, which is still in the source. */
-  #tokenString: string | null = null;
+  #unescaped: ByteOutput | null = null;
+  #tokenError = '';
   #tokenNumber = 0;
 
   /** `source` must stay on the Lua stack. */
@@ -111,7 +118,7 @@ export class JsonDecoder {
         this.#pushString();
         return;
       case 'T_NUMBER':
-        lua.lua_pushnumber(state, this.#tokenNumber);
+        this.#vm.pushNumber(state, this.#tokenNumber);
         return;
       case 'T_BOOLEAN':
         lua.lua_pushboolean(state, this.#tokenNumber);
@@ -133,7 +140,8 @@ export class JsonDecoder {
   #pushString(): void {
     const vm = this.#vm;
     const start = this.#bytesAddress;
-    if (this.#tokenString !== null) vm.pushString(this.#luaState, this.#tokenString);
+    const out = this.#unescaped;
+    if (out !== null) vm.pushBytes(this.#luaState, out.bytes, 0, out.length);
     else
       vm.pushBytes(
         this.#luaState,
@@ -145,10 +153,7 @@ export class JsonDecoder {
 
   #checkDepth(depth: number): void {
     this.#vm.charge(FUEL_PER_LEVEL);
-    if (
-      depth <= this.#settings.decodeDepth &&
-      this.#vm.lua.lua_checkstack(this.#luaState, 3) !== 0
-    ) {
+    if (depth <= this.#settings.decodeDepth && this.#vm.growStack(this.#luaState, 3)) {
       return;
     }
     const message = `Found too many nested data structures (${depth}) at character ${this.#offset}`;
@@ -192,7 +197,7 @@ export class JsonDecoder {
   }
 
   #raiseUnexpected(expected: string, token: Token): never {
-    const found = token === 'T_ERROR' ? this.#tokenString : token;
+    const found = token === 'T_ERROR' ? this.#tokenError : token;
     return this.#vm.raise(
       this.#luaState,
       `Expected ${expected} but found ${found} at character ${this.#tokenStart + 1}`,
@@ -200,7 +205,8 @@ export class JsonDecoder {
   }
 
   #errorToken(message: string): Token {
-    this.#tokenString = message;
+    this.#vm.surcharge((this.#offset - this.#tokenStart) >> 1);
+    this.#tokenError = message;
     this.#tokenStart = this.#offset;
     return 'T_ERROR';
   }
@@ -212,8 +218,10 @@ export class JsonDecoder {
 
   #nextToken(): Token {
     this.#vm.charge(FUEL_PER_TOKEN);
-    let code = this.#codeAt(this.#offset);
+    const start = this.#offset;
+    let code = this.#codeAt(start);
     while (isBlank(code)) code = this.#codeAt(++this.#offset);
+    if (this.#offset > start) this.#vm.surcharge((this.#offset - start) >> 2);
     this.#tokenStart = this.#offset;
     const single = PUNCTUATION[code];
     if (single !== undefined) {
@@ -250,26 +258,24 @@ export class JsonDecoder {
     return this.#errorToken('invalid token');
   }
 
-  /** The common case of #readNumber: a few digits, followed by punctuation. */
-  #readSmallInteger(): boolean {
-    let value = 0;
-    for (let at = this.#offset; at <= this.#offset + EXACT_DIGITS; at++) {
-      const code = this.#codeAt(at);
-      if (PUNCTUATION[code] !== undefined) {
-        this.#offset = at;
-        this.#tokenNumber = value;
-        return true;
-      }
-      if (code < ZERO || code > ZERO + 9) break;
-      value = 10 * value + (code - ZERO);
-    }
-    return false;
+  /** The common case of #readNumber: a short decimal, followed by punctuation or a blank. */
+  #readShortNumber(): boolean {
+    const { bytes } = this.#vm.memory;
+    const start = this.#bytesAddress + this.#offset;
+    let end = start + 1;
+    while (bytes[end] === POINT || (bytes[end]! >= ZERO && bytes[end]! <= ZERO + 9)) end++;
+    if (PUNCTUATION[bytes[end]!] === undefined && !isBlank(bytes[end]!)) return false;
+    this.#tokenNumber = parseShortDecimal(bytes, start, end);
+    if (Number.isNaN(this.#tokenNumber)) return false;
+    this.#offset += end - start;
+    return true;
   }
 
   #readNumber(): Token {
-    if (this.#readSmallInteger()) return 'T_NUMBER';
+    if (this.#readShortNumber()) return 'T_NUMBER';
     const word = this.#match(NUMBER_PATTERN);
     if (word === null) return this.#errorToken('invalid number');
+    this.#vm.surcharge(FUEL_PER_NUMBER_BYTE * word.length);
     this.#offset += word.length;
     this.#tokenNumber = parseNumber(word.toLowerCase());
     return 'T_NUMBER';
@@ -289,39 +295,38 @@ export class JsonDecoder {
     const end = this.#endOfUnescaped();
     if (this.#codeAt(end) !== QUOTE) return this.#readEscapedString();
     this.#offset = end + 1;
-    this.#tokenString = null;
+    this.#unescaped = null;
     this.#vm.charge((end - start) >> 3);
     return 'T_STRING';
   }
 
   #readEscapedString(): Token {
-    let text = '';
+    const { bytes } = this.#vm.memory;
+    const out = new ByteOutput();
     for (;;) {
       const end = this.#endOfUnescaped();
-      text += this.#text.slice(this.#offset, end);
+      out.putBytes(bytes, this.#bytesAddress + this.#offset, this.#bytesAddress + end);
       this.#offset = end;
-      const char = this.#text[this.#offset];
-      if (char === '"') {
+      const code = this.#codeAt(end);
+      if (code === QUOTE) {
         this.#offset++;
-        this.#tokenString = text;
-        this.#vm.charge(text.length >> 3);
+        this.#unescaped = out;
+        this.#vm.charge(out.length >> 3);
         return 'T_STRING';
       }
-      if (char !== '\\') return this.#errorToken('unexpected end of string');
-      const escaped = this.#readEscape();
-      if (escaped === null) {
-        const unicode = this.#text[this.#offset + 1] === 'u';
-        return this.#errorToken(unicode ? 'invalid unicode escape code' : 'invalid escape code');
-      }
-      text += escaped;
+      if (code !== BACKSLASH) return this.#errorToken('unexpected end of string');
+      const isUnicode = this.#codeAt(end + 1) === LETTER_U;
+      this.#vm.surcharge(isUnicode ? FUEL_PER_UNICODE_ESCAPE : FUEL_PER_ESCAPE);
+      const escaped = isUnicode ? this.#readUnicode() : this.#readEscape();
+      if (escaped === null)
+        return this.#errorToken(isUnicode ? 'invalid unicode escape code' : 'invalid escape code');
+      out.putText(escaped);
     }
   }
 
   /** Decodes and skips the escape at #offset. If it is invalid, returns null without moving. */
   #readEscape(): string | null {
-    const char = this.#text[this.#offset + 1] ?? '';
-    if (char === 'u') return this.#readUnicode();
-    const plain = ESCAPE_CHARACTERS[char];
+    const plain = ESCAPED_BY_CODE[this.#codeAt(this.#offset + 1)];
     if (plain !== undefined) this.#offset += 2;
     return plain ?? null;
   }

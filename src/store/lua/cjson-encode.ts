@@ -15,6 +15,7 @@ import type { LuaVm } from './lua-vm.js';
 import { formatGeneral } from './number-format.js';
 
 const FUEL_PER_VALUE = 20;
+const FUEL_PER_EXPONENT = 300;
 
 export class JsonEncoder {
   readonly #vm: LuaVm;
@@ -74,7 +75,9 @@ export class JsonEncoder {
     const start = vm.memory.startOf(string);
     const length = vm.memory.lengthOf(string);
     vm.charge(length >> 2);
+    const unescapedEnd = this.#out.length + length + 2;
     this.#out.putQuoted(vm.memory.bytes, start, start + length);
+    if (this.#out.length > unescapedEnd) vm.surcharge(this.#out.length - unescapedEnd);
   }
 
   #encodeNumber(): void {
@@ -87,12 +90,13 @@ export class JsonEncoder {
         return;
       }
     }
+    if (this.#out.putPlainNumber(value, precision)) return;
+    this.#vm.surcharge(FUEL_PER_EXPONENT);
     this.#out.putText(formatGeneral(value, precision));
   }
 
   #encodeTable(depth: number): void {
-    const { lua } = this.#vm;
-    if (depth > this.#settings.encodeDepth || lua.lua_checkstack(this.#luaState, 3) === 0) {
+    if (depth > this.#settings.encodeDepth || !this.#vm.growStack(this.#luaState, 3)) {
       this.#vm.raise(this.#luaState, `Cannot serialise, excessive nesting (${depth})`);
     }
     const length = this.#arrayLength();
@@ -117,11 +121,11 @@ export class JsonEncoder {
   }
 
   #encodeArray(length: number, depth: number): void {
-    const { lua, memory } = this.#vm;
+    const { memory } = this.#vm;
     this.#out.putChar('[');
     for (let i = 1; i <= length; i++) {
       if (i > 1) this.#out.putChar(',');
-      lua.lua_rawgeti(this.#luaState, -1, i);
+      this.#vm.pushElement(this.#luaState, i);
       this.#encodeValue(depth);
       memory.pop(this.#luaState);
     }
@@ -144,14 +148,14 @@ export class JsonEncoder {
 
   /** Encodes the key below the value on top of the stack. */
   #encodeKey(): void {
-    const { lua, memory } = this.#vm;
+    const { memory } = this.#vm;
     const state = this.#luaState;
     const type = memory.typeAt(state, -2);
     if (type !== LUA_TSTRING && type !== LUA_TNUMBER) {
       this.#fail(type, 'table key must be a number or string');
     }
     // All versions must write this stack slot; see lua-memory.ts.
-    lua.lua_pushvalue(state, -2);
+    memory.pushValue(state, -2);
     if (type === LUA_TSTRING) {
       this.#encodeString();
     } else {

@@ -1,8 +1,8 @@
-// Collects the bytes that cjson.encode produces, and escapes strings as lua-cjson does.
+// Writes the strings and numbers of cjson.encode as lua-cjson does.
 
-import { putLatin1, STRING_BYTES_MAX } from '../../base/text/latin1.js';
+import { ByteOutput } from './byte-output.js';
+import { PLAIN_BYTES_MAX, putPlainGeneral } from './number-format.js';
 
-const SHARED_BUFFER_BYTES = 64 * 1024;
 const QUOTE = 0x22;
 const ASCII_DEL = 0x7f;
 const SHORT_ESCAPES: Readonly<Record<string, string>> = {
@@ -24,32 +24,27 @@ const ESCAPES = Array.from({ length: 256 }, (_, byte) => {
 });
 const ESCAPE_LENGTHS = Uint8Array.from(ESCAPES, (text) => text.length);
 
-/** Shared by all outputs. LuaVm.pushBytes copies the result before a finalizer can run. */
-const sharedBuffer = Buffer.allocUnsafeSlow(SHARED_BUFFER_BYTES);
-
-export class JsonOutput {
-  bytes = sharedBuffer;
-  length = 0;
-
+export class JsonOutput extends ByteOutput {
   putChar(char: string): void {
-    this.#reserve(1);
-    this.bytes[this.length++] = char.charCodeAt(0);
+    this.putByte(char.charCodeAt(0));
   }
 
-  putText(text: string): void {
-    this.#reserve(text.length);
-    putLatin1(this.bytes, this.length, text);
-    this.length += text.length;
+  /** Returns false, and writes nothing, if the number may need an exponent. */
+  putPlainNumber(value: number, precision: number): boolean {
+    this.reserve(PLAIN_BYTES_MAX);
+    const end = putPlainGeneral(this.bytes, this.length, value, precision);
+    if (end >= 0) this.length = end;
+    return end >= 0;
   }
 
   /** Writes source[start, end) as a JSON string. */
   putQuoted(source: Buffer, start: number, end: number): void {
-    this.#reserve(end - start + 2);
+    this.reserve(end - start + 2);
     this.bytes[this.length++] = QUOTE;
     let at = this.#putUnescaped(source, start, end);
     while (at < end) {
       this.putText(ESCAPES[source[at]!]!);
-      this.#reserve(end - at);
+      this.reserve(end - at);
       at = this.#putUnescaped(source, at + 1, end);
     }
     this.bytes[this.length++] = QUOTE;
@@ -67,17 +62,5 @@ export class JsonOutput {
     }
     this.length = at + shift;
     return at;
-  }
-
-  #reserve(more: number): void {
-    if (this.length + more > this.bytes.length) this.#grow(this.length + more);
-  }
-
-  #grow(needed: number): void {
-    // Members of 0.3.0 build a string, so all members must stop the script at that limit.
-    if (needed > STRING_BYTES_MAX) throw new RangeError('Invalid string length');
-    const grown = Buffer.allocUnsafeSlow(Math.min(2 * needed, STRING_BYTES_MAX));
-    this.bytes.copy(grown, 0, 0, this.length);
-    this.bytes = grown;
   }
 }

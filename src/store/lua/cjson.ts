@@ -7,6 +7,8 @@ import { defaultSettings, settingFunctions } from './cjson-settings.js';
 import type { Library } from './library.js';
 import type { LuaVm } from './lua-vm.js';
 
+const FUEL_PER_SETTING = 20;
+
 export function cjson(vm: LuaVm): Library {
   const settings = defaultSettings();
   let isChanged = false;
@@ -35,6 +37,7 @@ export function cjson(vm: LuaVm): Library {
         return 1;
       },
       ...settingFunctions(vm, settings, () => {
+        vm.surcharge(FUEL_PER_SETTING);
         isChanged = true;
       }),
     },

@@ -1,6 +1,6 @@
 // Decodes MessagePack to Lua values. Every length is checked against the input.
 
-import { putLatin1, viewOf } from '../../base/text/latin1.js';
+import { copyBytes, viewOf } from '../../base/text/latin1.js';
 import type { LuaVm } from './lua-vm.js';
 
 const FUEL_PER_VALUE = 10;
@@ -11,6 +11,8 @@ const TOO_DEEP = 'too many return values at once; use unpack_one or unpack_limit
 const scratchBytes = Buffer.alloc(8);
 const scratch = viewOf(scratchBytes);
 
+const readInt64 = (): number => scratch.getInt32(0) * 2 ** 32 + scratch.getUint32(4);
+
 /** Formats followed by a number of fixed size, and how to read it. */
 const NUMBER_FORMATS: ReadonlyMap<number, readonly [size: number, read: () => number]> = new Map([
   [0xca, [4, () => scratch.getFloat32(0)]],
@@ -18,11 +20,11 @@ const NUMBER_FORMATS: ReadonlyMap<number, readonly [size: number, read: () => nu
   [0xcc, [1, () => scratch.getUint8(0)]],
   [0xcd, [2, () => scratch.getUint16(0)]],
   [0xce, [4, () => scratch.getUint32(0)]],
-  [0xcf, [8, () => Number(scratch.getBigInt64(0))]],
+  [0xcf, [8, readInt64]],
   [0xd0, [1, () => scratch.getInt8(0)]],
   [0xd1, [2, () => scratch.getInt16(0)]],
   [0xd2, [4, () => scratch.getInt32(0)]],
-  [0xd3, [8, () => Number(scratch.getBigInt64(0))]],
+  [0xd3, [8, readInt64]],
 ]);
 
 type Container = 'string' | 'array' | 'map';
@@ -41,29 +43,33 @@ const LENGTH_PREFIXED_FORMATS: ReadonlyMap<number, readonly [kind: Container, si
 export class MessageReader {
   readonly #vm: LuaVm;
   readonly #luaState: number;
-  readonly #input: string;
+  /** The address of the input's bytes. */
+  readonly #start: number;
+  readonly #length: number;
   at: number;
 
-  constructor(vm: LuaVm, state: number, text: string, offset: number) {
+  /** `source` must stay on the Lua stack. */
+  constructor(vm: LuaVm, state: number, source: number, offset: number) {
     this.#vm = vm;
     this.#luaState = state;
-    this.#input = text;
+    this.#start = vm.memory.startOf(source);
+    this.#length = vm.memory.lengthOf(source);
     this.at = offset;
   }
 
   get atEnd(): boolean {
-    return this.at >= this.#input.length;
+    return this.at >= this.#length;
   }
 
   /** Decodes and pushes the next value. */
   value(depth: number): void {
-    const { lua } = this.#vm;
+    const { lua, memory } = this.#vm;
     const state = this.#luaState;
     this.#vm.charge(FUEL_PER_VALUE);
-    if (depth > DEPTH_MAX || lua.lua_checkstack(state, 4) === 0) this.#vm.raise(state, TOO_DEEP);
-    const first = this.#readBytes(1).charCodeAt(0);
-    if (first <= 0x7f) lua.lua_pushnumber(state, first);
-    else if (first >= 0xe0) lua.lua_pushnumber(state, first - 256);
+    if (depth > DEPTH_MAX || !this.#vm.growStack(state, 4)) this.#vm.raise(state, TOO_DEEP);
+    const first = memory.bytes[this.#take(1)]!;
+    if (first <= 0x7f) memory.pushNumber(state, first);
+    else if (first >= 0xe0) memory.pushNumber(state, first - 256);
     else if (first <= 0x8f) this.#readContainer('map', first & 0x0f, depth);
     else if (first <= 0x9f) this.#readContainer('array', first & 0x0f, depth);
     else if (first <= 0xbf) this.#readContainer('string', first & 0x1f, depth);
@@ -73,24 +79,25 @@ export class MessageReader {
   }
 
   #readPrefixed(first: number, depth: number): void {
+    const { bytes } = this.#vm.memory;
     const number = NUMBER_FORMATS.get(first);
     if (number !== undefined) {
-      putLatin1(scratchBytes, 0, this.#readBytes(number[0]));
-      this.#vm.lua.lua_pushnumber(this.#luaState, number[1]());
+      const from = this.#take(number[0]);
+      copyBytes(bytes, from, from + number[0], scratchBytes, 0);
+      this.#vm.pushNumber(this.#luaState, number[1]());
       return;
     }
     const counted = LENGTH_PREFIXED_FORMATS.get(first);
     if (counted === undefined) this.#vm.raise(this.#luaState, 'Bad data format in input.');
     const [kind, size] = counted;
-    let length = 0;
-    for (const char of this.#readBytes(size)) length = length * 256 + char.charCodeAt(0);
-    this.#readContainer(kind, length, depth);
+    this.#readContainer(kind, bytes.readUIntBE(this.#take(size), size), depth);
   }
 
   #readContainer(kind: Container, length: number, depth: number): void {
     const { lua } = this.#vm;
     if (kind === 'string') {
-      this.#vm.pushString(this.#luaState, this.#readBytes(length));
+      const from = this.#take(length);
+      this.#vm.pushBytes(this.#luaState, this.#vm.memory.bytes, from, from + length);
       return;
     }
     lua.lua_createtable(this.#luaState, 0, 0);
@@ -107,11 +114,10 @@ export class MessageReader {
     }
   }
 
-  #readBytes(count: number): string {
-    const end = this.at + count;
-    if (end > this.#input.length) this.#vm.raise(this.#luaState, 'Missing bytes in input.');
-    const part = this.#input.slice(this.at, end);
-    this.at = end;
-    return part;
+  /** Skips bytes, and returns their address. */
+  #take(count: number): number {
+    if (this.at + count > this.#length) this.#vm.raise(this.#luaState, 'Missing bytes in input.');
+    this.at += count;
+    return this.#start + this.at - count;
   }
 }

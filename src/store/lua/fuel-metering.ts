@@ -2,6 +2,8 @@
 // counts that are equal on every member.
 // Fuel: each loop iteration takes one unit from the exported global `fuel`, and the code traps when
 // it is negative. A script cannot catch a trap, because pcall is based on longjmp.
+// Alarm: the interpreter's main loop calls the host once the fuel falls below the exported global
+// `alarm`, so that the host learns of a long script that calls no command.
 // Depth: a function that calls itself (the pattern matcher) counts its depth in the exported global
 // `depth` and traps above DEPTH_MAX, before the native stack overflows, which would happen at
 // different depths on different machines. The interpreter itself limits other recursion (200 C
@@ -27,6 +29,9 @@ import { withFullHash } from './string-hash.js';
 
 export const FUEL_EXPORT = 'fuel';
 export const DEPTH_EXPORT = 'depth';
+export const ALARM_EXPORT = 'alarm';
+/** An import that the interpreter never calls, reused for the alarm. It returns 1 to trap. */
+export const ALARM_IMPORT = '_emscripten_get_now_is_monotonic';
 
 /** A tenth of the depth possible with the default stack of Node. */
 export const DEPTH_MAX = 500;
@@ -60,30 +65,42 @@ export function meterFuel(binary: Uint8Array, hash: StringHash): Uint8Array {
   const reader = new WasmReader(binary, HEADER_BYTES);
   const out = new ByteWriter(binary.length * 2);
   out.write(binary.subarray(0, HEADER_BYTES));
-  let imported = 0;
+  let imports: readonly string[] = [];
   let firstGlobal = -1;
   while (reader.at < binary.length) {
     const id = reader.byte();
     const content = reader.take(reader.u32());
     let written = content;
     if (id === SECTION.imports) {
-      imported = new WasmReader(content).u32();
+      imports = importNames(content);
     } else if (id === SECTION.globals) {
       firstGlobal = new WasmReader(content).u32();
-      written = appendToVector(content, [FUEL_GLOBAL, DEPTH_GLOBAL]);
+      written = appendToVector(content, [FUEL_GLOBAL, DEPTH_GLOBAL, FUEL_GLOBAL]);
     } else if (id === SECTION.exports) {
       assert(firstGlobal >= 0, 'the global section is before the export section');
       written = appendToVector(content, [
         [...name(FUEL_EXPORT), KIND.global, ...u32(firstGlobal)],
         [...name(DEPTH_EXPORT), KIND.global, ...u32(firstGlobal + 1)],
+        [...name(ALARM_EXPORT), KIND.global, ...u32(firstGlobal + 2)],
       ]);
     } else if (id === SECTION.code) {
-      written = meteredCode(content, imported, firstGlobal, hash);
+      written = meteredCode(content, imports, firstGlobal, hash);
     }
     out.write([id, ...u32(written.length)]);
     out.write(written);
   }
   return out.bytes();
+}
+
+function importNames(content: Uint8Array): string[] {
+  const reader = new WasmReader(content);
+  return Array.from({ length: reader.u32() }, () => {
+    reader.take(reader.u32());
+    const field = String.fromCharCode(...reader.take(reader.u32()));
+    assert(reader.byte() === KIND.function, 'the interpreter imports only functions');
+    reader.skipInteger();
+    return field;
+  });
 }
 
 function appendToVector(content: Uint8Array, elements: readonly (readonly number[])[]): Uint8Array {
@@ -97,7 +114,7 @@ function appendToVector(content: Uint8Array, elements: readonly (readonly number
   return out.bytes();
 }
 
-/** `fuel` is the index of the fuel global. The depth global follows it. */
+/** `fuel` is the index of the fuel global. The depth and the alarm follow it. */
 function metersFor(fuel: number): Meters {
   const getFuel = [OP.globalGet, ...u32(fuel)];
   const takeFuel = [...getFuel, ...TAKE_ONE, OP.globalSet, ...u32(fuel)];
@@ -123,10 +140,11 @@ function metersFor(fuel: number): Meters {
 
 function meteredCode(
   content: Uint8Array,
-  firstIndex: number,
+  imports: readonly string[],
   fuel: number,
   hash: StringHash,
 ): Uint8Array {
+  const firstIndex = imports.length;
   const meters = metersFor(fuel);
   const reader = new WasmReader(content);
   const count = reader.u32();
@@ -139,7 +157,7 @@ function meteredCode(
     const execute = withoutHookTest(original);
     const newString = hash === 'full' ? withFullHash(original, fuel) : null;
     if (execute !== null) {
-      writeInterpreterLoop(body, execute, firstIndex + i, fuel);
+      writeInterpreterLoop(body, execute, firstIndex + i, fuel, imports.indexOf(ALARM_IMPORT));
     } else if (newString !== null) {
       body.write(newString.head);
       writeInstructions(body, new WasmReader(newString.rest), firstIndex + i, meters);
@@ -160,16 +178,24 @@ function writeFunction(out: ByteWriter, body: Uint8Array, self: number, meters: 
 }
 
 /**
- * luaV_execute loops once per Lua instruction, so it keeps the fuel in a local variable. It updates
- * the global whenever other code can read it: at calls, at the trap, and when it returns.
+ * luaV_execute loops once per Lua instruction, so it keeps the fuel above the alarm in a local
+ * variable. It updates the global whenever other code can read it: at calls, and when it returns.
  */
-function writeInterpreterLoop(out: ByteWriter, body: Uint8Array, self: number, fuel: number): void {
+function writeInterpreterLoop(
+  out: ByteWriter,
+  body: Uint8Array,
+  self: number,
+  fuel: number,
+  onAlarm: number,
+): void {
   const reader = new WasmReader(body);
   const local = u32(EXECUTE_PARAMETERS + readLocals(reader));
-  const load = [OP.globalGet, ...u32(fuel), OP.localSet, ...local];
-  const store = [OP.localGet, ...local, OP.globalSet, ...u32(fuel)];
+  const alarm = [OP.globalGet, ...u32(fuel + 2)];
+  const load = [OP.globalGet, ...u32(fuel), ...alarm, OP.subtract64, OP.localSet, ...local];
+  const store = [OP.localGet, ...local, ...alarm, OP.add64, OP.globalSet, ...u32(fuel)];
   const step = [OP.localGet, ...local, ...TAKE_ONE, OP.localTee, ...local];
-  const trap = [...IF_EXHAUSTED, ...store, OP.unreachable, OP.end];
+  const ring = [OP.call, ...u32(onAlarm), OP.if, NO_RESULT, OP.unreachable, OP.end];
+  const trap = [...IF_EXHAUSTED, ...store, ...ring, ...load, OP.end];
   const meters = { atLoop: [...step, ...trap], beforeCall: store, afterCall: load };
   out.write(appendToVector(body.subarray(0, reader.at), [[1, I64]]));
   // The function's own `end` closes this block, so every branch out of it reaches the store.

@@ -2,10 +2,11 @@
 // registers the functions, and then captures a memory image. Every call starts from that image, so
 // changes to the library's variables last only for one call.
 
+import { LIBRARY_FUEL_LEVEL } from '../../base/feature-levels.js';
 import type { LibraryMaker } from './library.js';
-import { LIBRARY_PRELUDE } from './library-prelude.js';
+import { libraryPrelude } from './library-prelude.js';
 import { ERROR_FUEL, LuaEngine, type RunHandlers, type RunInput } from './lua-engine.js';
-import type { Image } from './lua-vm.js';
+import { type Image, type LuaInterpreter, stringHashAt } from './lua-vm.js';
 
 /** Lua stack indexes of the prelude's results. */
 const CALLBACKS_INDEX = 3;
@@ -34,12 +35,14 @@ export class LibraryEngine extends LuaEngine {
    */
   readonly #timedOut = new Map<string, number>();
 
-  constructor(module: WebAssembly.Module, makers: readonly LibraryMaker[]) {
-    super(module, makers, {
-      code: LIBRARY_PRELUDE,
+  /** `level`: the feature level whose behavior the engine has. */
+  constructor(interpreter: LuaInterpreter, makers: readonly LibraryMaker[], level: number) {
+    super(interpreter.moduleWith(stringHashAt(level)), makers, {
+      code: libraryPrelude(level >= LIBRARY_FUEL_LEVEL),
       results: LOADER_INDEX,
       errorFuel: ERROR_FUEL,
     });
+    this.vm.hasSurcharges = level >= LIBRARY_FUEL_LEVEL;
   }
 
   /** Runs a library and caches the VM's memory as `name`. Returns its functions or an error. */

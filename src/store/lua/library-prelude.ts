@@ -2,12 +2,16 @@
 
 import { ENVIRONMENT_SETUP, METATABLE_GUARD } from './prelude.js';
 
+const IS_VALKEY_CONSTANT = "or find(name, '^VALKEY_VERSION') or name == 'SERVER_NAME' ";
+
 /**
  * Returns the real globals, the error handler, the table of registered functions, and a loader. The
  * loader runs library code with access only to redis.register_function, redis.log and constants. It
  * returns true and the registrations, or false and an error message.
  */
-export const LIBRARY_PRELUDE = `${ENVIRONMENT_SETUP}${METATABLE_GUARD}
+export const libraryPrelude = (
+  hasValkeyConstants: boolean,
+): string => `${ENVIRONMENT_SETUP}${METATABLE_GUARD}
 local lower, find, ipairs, pairs, tostring = string.lower, string.find, ipairs, pairs, tostring
 local FLAGS = {
   ['no-writes'] = 1, ['allow-oom'] = 2, ['allow-stale'] = 3, ['no-cluster'] = 4,
@@ -104,7 +108,7 @@ end
 
 local api = { register_function = register }
 for name, value in pairs(locked[globals.redis]) do
-  if name == 'log' or find(name, '^LOG_') or find(name, '^REDIS_VERSION') then api[name] = value end
+  if name == 'log' or find(name, '^LOG_') or find(name, '^REDIS_VERSION') ${hasValkeyConstants ? IS_VALKEY_CONSTANT : ''}then api[name] = value end
 end
 api = locked0(api)
 api = setmetatable0({ redis = api, server = api }, { __index = refuseRead })

@@ -1,7 +1,7 @@
 // Functions and constants of the Lua 5.1 C API (lua.h) that the binary exports. All values are i32
 // or double; lua-vm.ts copies strings through linear memory.
 
-import type { DEPTH_EXPORT, FUEL_EXPORT } from './fuel-metering.js';
+import type { ALARM_EXPORT, DEPTH_EXPORT, FUEL_EXPORT } from './fuel-metering.js';
 
 /** Exports added by Emscripten and by fuel-metering.ts. */
 interface WasmExports {
@@ -9,6 +9,7 @@ interface WasmExports {
   readonly __indirect_function_table: WebAssembly.Table;
   readonly [FUEL_EXPORT]: WebAssembly.Global;
   readonly [DEPTH_EXPORT]: WebAssembly.Global;
+  readonly [ALARM_EXPORT]: WebAssembly.Global;
   __wasm_call_ctors(): void;
   emscripten_stack_init(): void;
   emscripten_stack_get_end(): number;

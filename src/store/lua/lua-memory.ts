@@ -13,13 +13,20 @@ import { TextCache } from './text-cache.js';
 // Byte offsets in the structures of Lua 5.1 (lstate.h and lobject.h) on wasm32.
 const STATE_TOP = 8;
 const STATE_BASE = 12;
+const STATE_CALL = 20;
+const STATE_STACK_LAST = 28;
+const CALL_TOP = 8;
 const VALUE_SIZE = 16;
 const VALUE_TYPE = 8;
 const STRING_HASH = 8;
 const STRING_LENGTH = 12;
 const STRING_BYTES = 16;
 const TABLE_LOG_HASH_SIZE = 7;
+const TABLE_ARRAY = 12;
 const TABLE_HASH = 16;
+const TABLE_ARRAY_SIZE = 28;
+/** LUAI_MAXCSTACK of luaconf.h. */
+const C_STACK_MAX = 8000;
 
 export class LuaMemory {
   readonly #memory: WebAssembly.Memory;
@@ -64,6 +71,28 @@ export class LuaMemory {
     words[(state + STATE_TOP) >> 2] = top + VALUE_SIZE;
   }
 
+  /** Like lua_pushvalue. */
+  pushValue(state: number, index: number): void {
+    this.#pushCopy(state, this.#addressOf(state, index));
+  }
+
+  /** Like lua_rawgeti for the table on top of the stack. False if `n` is not in its array part. */
+  pushElement(state: number, n: number): boolean {
+    const table = this.objectAt(state, -1);
+    if (n > this.words[(table + TABLE_ARRAY_SIZE) >> 2]!) return false;
+    this.#pushCopy(state, this.words[(table + TABLE_ARRAY) >> 2]! + (n - 1) * VALUE_SIZE);
+    return true;
+  }
+
+  /** True if lua_checkstack would succeed and change nothing. */
+  hasRoom(state: number, extra: number): boolean {
+    const { words } = this;
+    const top = words[(state + STATE_TOP) >> 2]! + extra * VALUE_SIZE;
+    const isReserved = top <= words[(words[(state + STATE_CALL) >> 2]! + CALL_TOP) >> 2]!;
+    const isAllocated = top < words[(state + STATE_STACK_LAST) >> 2]!;
+    return isReserved && isAllocated && this.count(state) + extra <= C_STACK_MAX;
+  }
+
   /** Like lua_type. */
   typeAt(state: number, index: number): number {
     const { words } = this;
@@ -100,6 +129,15 @@ export class LuaMemory {
     if (this.bytes[table + TABLE_LOG_HASH_SIZE] !== 0) return false;
     const onlyNode = this.words[(table + TABLE_HASH) >> 2]!;
     return this.words[(onlyNode + VALUE_TYPE) >> 2] === LUA_TNIL;
+  }
+
+  #pushCopy(state: number, value: number): void {
+    const { words } = this;
+    const top = words[(state + STATE_TOP) >> 2]!;
+    words[top >> 2] = words[value >> 2]!;
+    words[(top >> 2) + 1] = words[(value >> 2) + 1]!;
+    words[(top + VALUE_TYPE) >> 2] = words[(value + VALUE_TYPE) >> 2]!;
+    words[(state + STATE_TOP) >> 2] = top + VALUE_SIZE;
   }
 
   #addressOf(state: number, index: number): number {

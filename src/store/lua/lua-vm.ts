@@ -33,7 +33,10 @@ const FUEL_UNLIMITED = 2 ** 31 - 1;
 const BYTES_PER_FUEL = 64;
 /** Approximate heap cost of one converted Lua value, without its text. */
 const VALUE_BYTES = 48;
+const FUEL_PER_RAISE = 200;
 const FUEL_BATCH_SIZE = 2048;
+/** Some 10 to 50 ms of work. */
+const ALARM_FUEL = 4_000_000;
 const NOT_ENOUGH_MEMORY = 'not enough memory';
 
 /** The compiled, metered interpreter. It is stateless, so all VMs of a process share it. */
@@ -102,6 +105,10 @@ export class LuaVm {
   #pendingBytes = 0;
   /** True from SAFE_FINALIZERS_LEVEL on. */
   protectsScratch = false;
+  /** Called once a run has used ALARM_FUEL. It must not use the VM. */
+  onLongRun: () => void = () => {};
+  /** True from LIBRARY_FUEL_LEVEL on. */
+  hasSurcharges = false;
   #copiedBytes = 0;
   #copyBytesMax = Number.POSITIVE_INFINITY;
 
@@ -177,6 +184,7 @@ export class LuaVm {
     memory.bytes.set(image.heap, this.#heapStart);
     wasm.stackRestore(this.#stackTop);
     this.#instance.fuel.set(fuel);
+    this.#instance.alarm.set(Math.max(0, fuel - ALARM_FUEL));
     this.#instance.depth.set(0);
     this.#instance.wasOutOfMemory = false;
     this.#pendingFuel = 0;
@@ -220,6 +228,11 @@ export class LuaVm {
     this.#pendingFuel = 0;
     this.#instance.fuel.set(Math.max(left, -1));
     if (left < 0) throw new OutOfFuel();
+  }
+
+  /** Like `charge`, for work that is free below LIBRARY_FUEL_LEVEL. */
+  surcharge(units: number): void {
+    if (this.hasSurcharges) this.charge(units);
   }
 
   /**
@@ -287,6 +300,14 @@ export class LuaVm {
       : null;
   }
 
+  /** Like toText, but empty for other types. The view is valid until the next use of the VM. */
+  toBytes(state: number, index: number): Uint8Array {
+    if (!this.#coerceToString(state, index)) return new Uint8Array(0);
+    const { memory } = this;
+    const string = this.readString(state, index);
+    return new Uint8Array(memory.words.buffer, memory.startOf(string), memory.lengthOf(string));
+  }
+
   /** Converts a number in place. False if the value is neither a string nor a number. */
   #coerceToString(state: number, index: number): boolean {
     return this.isString(state, index) || this.lua.lua_tolstring(state, index, 0) !== 0;
@@ -346,9 +367,24 @@ export class LuaVm {
     this.lua.lua_pushcclosure(state, this.#firstFunctionIndex + place, 0);
   }
 
+  /** Like lua_checkstack. */
+  growStack(state: number, extra: number): boolean {
+    return this.memory.hasRoom(state, extra) || this.lua.lua_checkstack(state, extra) !== 0;
+  }
+
+  /** Pushes an element of the table on top of the stack, without metamethods. `n` is positive. */
+  pushElement(state: number, n: number): void {
+    if (!this.memory.pushElement(state, n)) this.lua.lua_rawgeti(state, -1, n);
+  }
+
+  pushNumber(state: number, value: number): void {
+    if (Number.isNaN(value)) this.lua.lua_pushnumber(state, value);
+    else this.memory.pushNumber(state, value);
+  }
+
   /** Makes sure that the stack has space for `extra` more values, or raises a Lua error. */
   ensureStack(state: number, extra: number): void {
-    if (this.lua.lua_checkstack(state, extra) !== 0) return;
+    if (this.growStack(state, extra)) return;
     this.lua.lua_settop(state, -2);
     this.raise(state, 'stack overflow');
   }
@@ -359,6 +395,7 @@ export class LuaVm {
 
   /** Raises an error with the position in the script, like luaL_error. Does not return. */
   raise(state: number, message: string): never {
+    this.surcharge(FUEL_PER_RAISE);
     this.lua.luaL_where(state, 1);
     this.pushString(state, message);
     this.lua.lua_concat(state, 2);
@@ -367,6 +404,8 @@ export class LuaVm {
 
   /** An argument of a host function as a number; raises an error like luaL_checknumber. */
   numberArgument(state: number, index: number, functionName: string): number {
+    const { memory } = this;
+    if (memory.typeAt(state, index) === LUA_TNUMBER) return memory.numberAt(state, index);
     if (this.lua.lua_isnumber(state, index) !== 0) return this.lua.lua_tonumber(state, index);
     return this.#raiseBadArgument(state, index, functionName, 'number');
   }
@@ -420,7 +459,7 @@ export class LuaVm {
   }
 
   #instantiate(): LuaInstance {
-    const instance = instantiate(this.#module, MEMORY_MAX, this.#errorFuel);
+    const instance = instantiate(this.#module, MEMORY_MAX, this.#errorFuel, () => this.onLongRun());
     const table = instance.wasm.__indirect_function_table;
     this.#firstFunctionIndex = installHostFunctions(table, this.#hostFunctions);
     return instance;

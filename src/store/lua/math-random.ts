@@ -41,21 +41,22 @@ export function mathRandom(vm: LuaVm, sequence: RandomSequence): Library {
     Math.trunc(vm.numberArgument(state, index, functionName)) | 0;
   const random = (state: number): number => {
     vm.charge(FUEL_PER_DRAW);
-    const count = vm.lua.lua_gettop(state);
+    const count = vm.memory.count(state);
     const draw = sequence.next();
     if (count > 2) vm.raise(state, 'wrong number of arguments');
     if (count === 0) {
-      vm.lua.lua_pushnumber(state, draw);
+      vm.memory.pushNumber(state, draw);
       return 1;
     }
     const first = integerArgument(state, 1, 'random');
     const low = count === 1 ? 1 : first;
     const high = count === 1 ? first : integerArgument(state, 2, 'random');
     if (low > high) vm.raise(state, `bad argument #${count} to 'random' (interval is empty)`);
-    vm.lua.lua_pushnumber(state, Math.floor(draw * (high - low + 1)) + low);
+    vm.memory.pushNumber(state, Math.floor(draw * (high - low + 1)) + low);
     return 1;
   };
   const randomseed = (state: number): number => {
+    vm.surcharge(FUEL_PER_DRAW);
     sequence.seed(integerArgument(state, 1, 'randomseed'));
     return 0;
   };

@@ -1,6 +1,10 @@
 // Compiles and runs the scripts of EVAL. A compiled script is cached by its SHA1.
 
-import { COMPACT_IMAGE_LEVEL, STRICT_LUA_LEVEL } from '../../base/feature-levels.js';
+import {
+  COMPACT_IMAGE_LEVEL,
+  LIBRARY_FUEL_LEVEL,
+  STRICT_LUA_LEVEL,
+} from '../../base/feature-levels.js';
 import type { LibraryMaker } from './library.js';
 import { LUA_GCCOLLECT } from './lua-api.js';
 import { ERROR_FUEL, GLOBALS, LuaEngine, type RunHandlers, type RunInput } from './lua-engine.js';
@@ -25,6 +29,7 @@ export class ScriptEngine extends LuaEngine {
     const code = (isCompact ? EMPTY_KEYS_AND_ARGV : '') + scriptPrelude(isStrict);
     const module = interpreter.moduleWith(stringHashAt(level));
     super(module, makers, { code, results: 2, errorFuel, isCompact });
+    this.vm.hasSurcharges = level >= LIBRARY_FUEL_LEVEL;
     this.#isStrict = isStrict;
     this.#usesCompactImages = isCompact;
   }

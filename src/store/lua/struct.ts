@@ -2,6 +2,7 @@
 // into bytes according to a format. Sizes are those of 64-bit Linux: short 2, int 4, long and
 // size_t 8. The byte order is little endian unless the format contains `>`.
 
+import { ByteOutput, scratch } from './byte-output.js';
 import type { Library } from './library.js';
 import type { LuaVm } from './lua-vm.js';
 
@@ -11,20 +12,9 @@ const FUEL_PER_CALL = 60;
 const FUEL_PER_ITEM = 30;
 const TOO_SHORT = "bad argument #2 to 'unpack' (data string too short)";
 
-const OPTION_SIZES: Readonly<Record<string, number>> = {
-  b: 1,
-  B: 1,
-  h: 2,
-  H: 2,
-  l: 8,
-  L: 8,
-  T: 8,
-  f: 4,
-  d: 8,
-  x: 1,
-};
-
-const scratch = new DataView(new ArrayBuffer(8));
+const OPTION_SIZES: ReadonlyMap<string, number> = new Map(
+  Object.entries({ b: 1, B: 1, h: 2, H: 2, l: 8, L: 8, T: 8, f: 4, d: 8, x: 1 }),
+);
 
 interface FormatItem {
   readonly option: string;
@@ -70,10 +60,15 @@ class FormatParser {
   }
 
   #readNumber(missing: number): number {
-    let digits = '';
-    for (; /[0-9]/.test(this.#format[this.#offset] ?? ''); this.#offset++)
-      digits += this.#format[this.#offset];
-    const value = digits === '' ? missing : Number(digits);
+    const start = this.#offset;
+    let digits = 0;
+    for (; this.#offset < this.#format.length; this.#offset++) {
+      const digit = this.#format.charCodeAt(this.#offset) - 48;
+      if (digit < 0 || digit > 9) break;
+      digits = 10 * digits + digit;
+    }
+    this.#vm.surcharge(this.#offset - start);
+    const value = this.#offset === start ? missing : digits;
     if (value >= 2 ** 31) this.#vm.raise(this.#luaState, 'integral size overflow');
     return value;
   }
@@ -81,7 +76,7 @@ class FormatParser {
   #sizeOf(option: string): number | null {
     if (option === 's') return 0;
     if (option === 'c') return this.#readNumber(1);
-    if (option !== 'i' && option !== 'I') return OPTION_SIZES[option] ?? null;
+    if (option !== 'i' && option !== 'I') return OPTION_SIZES.get(option) ?? null;
     const size = this.#readNumber(4);
     if (size <= INTEGER_SIZE_MAX) return size;
     const limit = `limit of ${INTEGER_SIZE_MAX}`;
@@ -123,30 +118,31 @@ export function struct(vm: LuaVm): Library {
 
 function pack(vm: LuaVm, state: number): number {
   const format = new FormatParser(vm, state, 'pack');
-  let bytes = '';
+  const out = new ByteOutput();
   let argument = 2;
-  for (let item = format.next(0); item !== null; item = format.next(bytes.length)) {
+  for (let item = format.next(0); item !== null; item = format.next(out.length)) {
     vm.charge(item.size >> 2);
-    bytes += '\0'.repeat(item.padding);
-    if (item.option === 'x') bytes += '\0';
+    if (item.padding > 0) out.putText('\0'.repeat(item.padding));
+    if (item.option === 'x') out.putByte(0);
     else if (item.option === 's' || item.option === 'c') {
+      // Converting a number may run a finalizer, which may use the shared buffer.
+      if (!vm.isString(state, argument)) out.detach();
       const text = vm.textArgument(state, argument++, 'pack');
       if (text.length < item.size) {
         vm.raise(state, `bad argument #${argument} to 'pack' (string too short)`);
       }
-      bytes += item.size === 0 ? text : text.slice(0, item.size);
-      if (item.option === 's') bytes += '\0';
-    } else bytes += numberBytes(item, vm.numberArgument(state, argument++, 'pack'));
+      out.putText(item.size === 0 ? text : text.slice(0, item.size));
+      if (item.option === 's') out.putByte(0);
+    } else putNumber(out, item, vm.numberArgument(state, argument++, 'pack'));
   }
-  vm.pushString(state, bytes);
+  vm.pushBytes(state, out.bytes, 0, out.length);
   return 1;
 }
 
 function unpack(vm: LuaVm, state: number): number {
   const format = new FormatParser(vm, state, 'unpack');
   const data = vm.textArgument(state, 2, 'unpack');
-  const start =
-    vm.lua.lua_gettop(state) < 3 ? 1 : Math.trunc(vm.numberArgument(state, 3, 'unpack'));
+  const start = vm.memory.count(state) < 3 ? 1 : Math.trunc(vm.numberArgument(state, 3, 'unpack'));
   if (start <= 0) {
     vm.raise(state, "bad argument #3 to 'unpack' (offset must be 1 or greater)");
   }
@@ -165,13 +161,13 @@ function unpack(vm: LuaVm, state: number): number {
     at += text ? pushText(vm, state, item, data, at) : pushNumber(vm, state, item, data, at);
     count++;
   }
-  vm.lua.lua_pushnumber(state, at + 1);
+  vm.pushNumber(state, at + 1);
   return count + 1;
 }
 
 /** Returns the number of bytes read. */
 function pushNumber(vm: LuaVm, state: number, item: FormatItem, data: string, at: number): number {
-  vm.lua.lua_pushnumber(state, decodeNumber(item, data.slice(at, at + item.size)));
+  vm.pushNumber(state, decodeNumber(item, data, at));
   return item.size;
 }
 
@@ -210,43 +206,31 @@ function size(vm: LuaVm, state: number): number {
   return 1;
 }
 
-function numberBytes(item: FormatItem, value: number): string {
-  const { option, size, little } = item;
-  if (option === 'f' || option === 'd') {
-    if (option === 'f') scratch.setFloat32(0, value, little);
-    else scratch.setFloat64(0, value, little);
-    let text = '';
-    for (let i = 0; i < size; i++) text += String.fromCharCode(scratch.getUint8(i));
-    return text;
+/** An integer has its low 64 bits in two's complement, and then zeros. */
+function putNumber(out: ByteOutput, { option, size, little }: FormatItem, value: number): void {
+  const whole = Math.abs(value) < 2 ** 64 ? Math.trunc(value) : 2 ** 63;
+  if (option === 'f') scratch.setFloat32(0, value, true);
+  else if (option === 'd') scratch.setFloat64(0, value, true);
+  else {
+    scratch.setInt32(0, whole, true);
+    scratch.setInt32(4, Math.floor(whole / 2 ** 32), true);
   }
-  return integerBytes(value, size, little);
+  for (let i = 0; i < size; i++) {
+    const at = little ? i : size - 1 - i;
+    out.putByte(at < 8 ? scratch.getUint8(at) : 0);
+  }
 }
 
-/** The low 64 bits of the integer in two's complement, then zeros. */
-function integerBytes(value: number, size: number, little: boolean): string {
-  const whole = Math.trunc(value);
-  const inRange = Math.abs(whole) < 2 ** 64;
-  let rest = BigInt.asUintN(64, inRange ? BigInt(whole) : 1n << 63n);
-  const bytes: string[] = [];
-  for (let i = 0; i < size; i++) {
-    bytes.push(String.fromCharCode(Number(rest & 0xffn)));
-    rest >>= 8n;
+function decodeNumber({ option, size, little }: FormatItem, data: string, start: number): number {
+  const isSigned = option >= 'a';
+  let filler = 0;
+  for (let i = 0; i < 8; i++) {
+    const byte = i < size ? data.charCodeAt(start + (little ? i : size - 1 - i)) : filler;
+    filler = isSigned && byte >= 0x80 ? 0xff : 0;
+    scratch.setUint8(i, byte);
   }
-  return (little ? bytes : bytes.reverse()).join('');
-}
-
-function decodeNumber(item: FormatItem, bytes: string): number {
-  const { option, size, little } = item;
-  if (option === 'f' || option === 'd') {
-    for (let i = 0; i < size; i++) scratch.setUint8(i, bytes.charCodeAt(i));
-    return option === 'f' ? scratch.getFloat32(0, little) : scratch.getFloat64(0, little);
-  }
-  let value = 0n;
-  for (let i = 0; i < size; i++) {
-    const at = little ? size - 1 - i : i;
-    value = (value << 8n) | BigInt(bytes.charCodeAt(at));
-  }
-  const bits = Math.min(size * 8, 64);
-  const signed = option >= 'a';
-  return Number(signed ? BigInt.asIntN(bits, value) : BigInt.asUintN(64, value));
+  if (option === 'f') return scratch.getFloat32(0, true);
+  if (option === 'd') return scratch.getFloat64(0, true);
+  const high = isSigned ? scratch.getInt32(4, true) : scratch.getUint32(4, true);
+  return high * 2 ** 32 + scratch.getUint32(0, true);
 }

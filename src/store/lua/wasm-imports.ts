@@ -3,13 +3,12 @@
 // others return an error, so that scripts cannot reach the host.
 
 import { I32, I64 } from '../../base/wasm/instructions.js';
-import { DEPTH_EXPORT, FUEL_EXPORT } from './fuel-metering.js';
+import { ALARM_EXPORT, ALARM_IMPORT, DEPTH_EXPORT, FUEL_EXPORT } from './fuel-metering.js';
+import { makeLongjmp } from './longjmp.js';
 import type { LuaExports } from './lua-api.js';
 import { LuaMemory } from './lua-memory.js';
 import { type Meter, meterOf } from './meters.js';
 
-/** Thrown for Emscripten's longjmp, which continues at the nearest invoke_vii. */
-const LONGJMP = Number.POSITIVE_INFINITY;
 const ENOSYS = -52;
 const BYTES_PER_FUEL = 64;
 const WASM_PAGE_BYTES = 65536;
@@ -20,6 +19,7 @@ export interface LuaInstance {
   readonly memory: LuaMemory;
   readonly fuel: Meter;
   readonly depth: Meter;
+  readonly alarm: Meter;
   /** Set when the heap was refused more memory. */
   wasOutOfMemory: boolean;
 }
@@ -30,7 +30,6 @@ const UNUSED_ENV_IMPORTS = [
   'exit',
   'strftime',
   'emscripten_date_now',
-  '_emscripten_get_now_is_monotonic',
   '__syscall_openat',
   '__syscall_fcntl64',
   '__syscall_ioctl',
@@ -56,22 +55,28 @@ export function instantiate(
   module: WebAssembly.Module,
   memoryMax: number,
   errorFuel: number,
+  onAlarm: () => void,
 ): LuaInstance {
   // Caches lookups in the function table, which are slow.
   const protectedFunctions: ProtectedFunction[] = [];
   const env = {
     ...enosysStubs(UNUSED_ENV_IMPORTS),
-    _emscripten_throw_longjmp: () => {
-      if (errorFuel > 0) fuel.set(fuel.get() - errorFuel);
-      throw LONGJMP;
+    [ALARM_IMPORT]: () => {
+      alarm.set(0);
+      if (fuel.get() < 0) return 1;
+      onAlarm();
+      return 0;
     },
+    // Emscripten's longjmp continues at the nearest invoke_vii.
+    _emscripten_throw_longjmp: makeLongjmp(),
     invoke_vii: (index: number, a: number, b: number) => {
       protectedFunctions[index] ??= wasm.__indirect_function_table.get(index) as ProtectedFunction;
       const stack = wasm.stackSave();
       try {
         protectedFunctions[index](a, b);
       } catch (error) {
-        if (error !== LONGJMP) throw error;
+        if (!(error instanceof WebAssembly.Exception)) throw error;
+        if (errorFuel > 0) fuel.set(fuel.get() - errorFuel);
         wasm.stackRestore(stack);
         // Functions with a depth meter never call back into Lua, so longjmp has left all of them.
         depth.set(0);
@@ -103,9 +108,10 @@ export function instantiate(
   const memory = new LuaMemory(wasm.memory);
   const fuel = meterOf(wasm[FUEL_EXPORT], I64);
   const depth = meterOf(wasm[DEPTH_EXPORT], I32);
+  const alarm = meterOf(wasm[ALARM_EXPORT], I64);
   fuel.set(2 ** 31 - 1);
   wasm.emscripten_stack_init();
-  const lua: LuaInstance = { wasm, memory, fuel, depth, wasOutOfMemory: false };
+  const lua: LuaInstance = { wasm, memory, fuel, depth, alarm, wasOutOfMemory: false };
   return lua;
 }
 

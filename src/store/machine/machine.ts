@@ -558,6 +558,8 @@ export class Machine {
     scripting.running.onLong = () => {
       for (const listener of this.#listeners.longScript) listener();
     };
+    scripting.running.userOf = (context) =>
+      (context === this.#writeContext ? this.#user?.name : context.permissions?.userName) ?? '';
     scripting.running.onDenied = (...denied) => this.#reportDenial(...denied, 'lua');
     return scripting;
   }

@@ -32,6 +32,7 @@ test('the script is suspended and reported, until the budget is raised', async (
     1,
     new RegExp(`script ${sha1Hex(SCRIPT)} .* on the key lock are suspended`),
   );
+  await doctorReports(port, 1, new RegExp(`script ${sha1Hex(SCRIPT)} of user default .* stopped`));
   await leader.prints(sha1Hex(SCRIPT));
   await ask(port, 'DEL lock');
   await ask(port, 'CONFIG SET busy-reply-threshold 1001');

@@ -1,7 +1,8 @@
 // `npm run tool -- bench-scripts`: checks that the work charged to scripts tracks real time. Runs
-// each command in a script on large collections, and prints its duration and its charged work
-// (src/store/keyspace/work.ts). The last column is their ratio, flagged outside 1/3 to 3. --only
-// TEXT selects the rows whose names contain TEXT.
+// each library function with its worst input, and each command on large collections. It prints the
+// duration, the charged work (src/store/keyspace/work.ts), and the seconds that one default budget
+// of such work takes. These are flagged above three times those of the first row. --only TEXT
+// selects the rows whose names contain TEXT.
 
 import { cpus, loadavg } from 'node:os';
 import { parseArgs } from 'node:util';
@@ -9,6 +10,7 @@ import { FEATURE_LEVEL } from '../../../src/store/commands/spec.js';
 import { WORK_PER_MS } from '../../../src/store/keyspace/work.js';
 import { ErrorReply } from '../../../src/store/resp/reply.js';
 import { LoneMachine } from '../../harness/lone-machine.js';
+import { LIBRARY_CALLS } from './library-calls.js';
 
 const { values } = parseArgs({ options: { only: { type: 'string', default: '' } } });
 
@@ -17,6 +19,7 @@ const MEASURED_MS = 150;
 /** Stops the repetitions before an overcharged statement exhausts the script's budget. */
 const MEASURED_WORK = 1000 * WORK_PER_MS;
 const TOLERANCE = 3;
+const DEFAULT_BUDGET = 5000 * WORK_PER_MS;
 
 /** Lua statements that build the test data. Each runs SIZE times. */
 const FILL: Readonly<Record<string, string>> = {
@@ -30,22 +33,8 @@ const FILL: Readonly<Record<string, string>> = {
   keys: "redis.call('SET', 'key:' .. i, 'value:' .. i)",
 };
 
-/** Lua statements by name; `i` counts the runs. */
-const STATEMENTS: Readonly<Record<string, string>> = {
-  'Lua: empty loop': '',
-  'Lua: arithmetic': 'x = (x + i * 3) % 1000003',
-  'Lua: concatenation': "x = 'user:' .. i .. ':name'",
-  'Lua: table': 't = {i, i + 1, name = i}',
-  'Lua: function calls': 'x = math.max(i, tonumber("17"))',
-  'Lua: string.format': 'x = string.format("%d:%s", i, "x")',
-  'Lua: string.find': 'x = string.find("the quick brown fox jumps", "j%a+")',
-  'Lua: string.rep 100 KB': 'x = string.rep("ab", 50000)',
-  'Lua: table.concat 1000': 'x = table.concat(words, ",")',
-  'Lua: table.sort 1000': 'for j = 1, 1000 do t[j] = j * 7919 % 1009 end table.sort(t)',
-  'cjson.encode 1000': 'x = cjson.encode(words)',
-  'cjson.decode 1000': 'x = cjson.decode(json)',
-  'cmsgpack.pack 1000': 'x = cmsgpack.pack(words)',
-  'redis.sha1hex 10 KB': 'x = redis.sha1hex(text)',
+/** Lua statements by name, as in LIBRARY_CALLS. */
+const COMMANDS: Readonly<Record<string, string>> = {
   PING: "redis.call('PING')",
   TIME: "redis.call('TIME')",
   GET: "redis.call('GET', 'key:1')",
@@ -127,9 +116,18 @@ const STATEMENTS: Readonly<Record<string, string>> = {
   'BITFIELD in 1 MB': "redis.call('BITFIELD', 'bits', 'GET', 'u8', 0)",
   'LCS of 2 KB': "redis.call('LCS', 'text', 'other', 'LEN')",
   'APPEND to 1 MB': "redis.call('APPEND', 'zeros', 'x')",
+  INCRBYFLOAT: "redis.call('INCRBYFLOAT', 'float', 0.1)",
+  'INCRBYFLOAT of 1e-4000': "redis.call('INCRBYFLOAT', 'float', '1e-4000')",
+  'PFADD and PFCOUNT': "redis.call('PFADD', 'hll', i) redis.call('PFCOUNT', 'hll')",
+  'GEOADD and GEOSEARCH':
+    "redis.call('GEOADD', 'geo', i % 1000 / 997, i % 1000 / 991, i % 1000) " +
+    "redis.call('GEOSEARCH', 'geo', 'FROMLONLAT', 0, 0, 'BYRADIUS', 500, 'km', 'WITHDIST')",
+  'ZRANGE of tiny scores':
+    "for j = 1, 100 do redis.call('ZADD', 'tiny', j / 7e300, j) end | " +
+    "redis.call('ZRANGE', 'tiny', 0, -1, 'WITHSCORES')",
   'DUMP set': "redis.call('DUMP', 'set')",
   'DUMP 1 MB': "redis.call('DUMP', 'bits')",
-  'RESTORE set': "redis.call('RESTORE', 'a', 0, dump, 'REPLACE')",
+  'RESTORE set': "x = redis.call('DUMP', 'set') | redis.call('RESTORE', 'a', 0, x, 'REPLACE')",
 };
 
 const PREPARE = `
@@ -146,10 +144,9 @@ for j = 1, 20 do
 end`;
 
 const LOCALS = `
-local x, t, big, text = 1, {}, string.rep('0123456789', 10000), string.rep('0123456789', 1000)
+local x, big = 1, string.rep('0123456789', 10000)
 local words, names = {}, {}
-for j = 1, 1000 do words[j] = 'word:' .. j names[j] = 'key:' .. j end
-local json = cjson.encode(words)`;
+for j = 1, 1000 do words[j] = 'word:' .. j names[j] = 'key:' .. j end`;
 
 interface Run {
   readonly ms: number;
@@ -180,18 +177,22 @@ function fill(member: LoneMachine): void {
 }
 
 /** The time and work of one run of a statement, without those of the rest of the script. */
-function measureStatement(member: LoneMachine, statement: string): Run {
-  const dump = statement.includes('dump') ? "local dump = redis.call('DUMP', 'set')" : '';
+function measureStatement(member: LoneMachine, row: string): Run {
+  const [statement, setUp = ''] = row.split(' | ').reverse();
   const script = (count: number): string =>
-    `${LOCALS} ${dump} for i = 1, ${count} do ${statement} end`;
+    `${LOCALS} ${setUp} for i = 1, ${count} do ${statement} end`;
   timed(member, script(1));
   let count = 1;
   for (;;) {
     const empty = timed(member, script(0));
     const run = timed(member, script(count));
     const ms = run.ms - empty.ms;
+    // The repetition leaves out the time that V8 has spent compiling.
     if (ms >= MEASURED_MS || run.work >= MEASURED_WORK)
-      return { ms: ms / count, work: (run.work - empty.work) / count };
+      return {
+        ms: (timed(member, script(count)).ms - empty.ms) / count,
+        work: (run.work - empty.work) / count,
+      };
     count = Math.ceil(count * Math.min(20, Math.max(2, (1.5 * MEASURED_MS) / Math.max(ms, 0.01))));
   }
 }
@@ -207,15 +208,17 @@ function main(): void {
   member.raise(FEATURE_LEVEL);
   fill(member);
   console.log(
-    `${''.padEnd(28)}${'a run'.padStart(12)}${'work'.padStart(12)}${'ratio'.padStart(8)}`,
+    `${''.padEnd(28)}${'a run'.padStart(12)}${'work'.padStart(12)}${'budget'.padStart(8)}`,
   );
-  for (const [name, statement] of Object.entries(STATEMENTS)) {
-    if (!name.toLowerCase().includes(values.only.toLowerCase())) continue;
+  let plainSeconds = 0;
+  for (const [name, statement] of Object.entries({ ...LIBRARY_CALLS, ...COMMANDS })) {
+    if (plainSeconds > 0 && !name.toLowerCase().includes(values.only.toLowerCase())) continue;
     const { ms, work } = measureStatement(member, statement);
-    const ratio = (ms * WORK_PER_MS) / work;
-    const mark = ratio > TOLERANCE || ratio < 1 / TOLERANCE ? '  !' : '';
+    const seconds = (ms * DEFAULT_BUDGET) / work / 1000;
+    plainSeconds ||= seconds;
+    const mark = seconds > TOLERANCE * plainSeconds ? '  !' : '';
     const cells = [formatTime(ms).padStart(12), work.toFixed(0).padStart(12)];
-    console.log(name.padEnd(28) + cells.join('') + ratio.toFixed(2).padStart(8) + mark);
+    console.log(name.padEnd(28) + cells.join('') + `${seconds.toFixed(1)} s`.padStart(8) + mark);
   }
 }
 

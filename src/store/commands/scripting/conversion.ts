@@ -211,7 +211,7 @@ function replyOfItem(vm: LuaVm, state: number, walk: Conversion): Reply {
 function replyOfValue(vm: LuaVm, state: number, walk: Conversion): Reply {
   vm.charge(FUEL_PER_VALUE);
   vm.countCopy();
-  walk.cut ||= walk.depth > DEPTH_MAX || vm.lua.lua_checkstack(state, 4) === 0;
+  walk.cut ||= walk.depth > DEPTH_MAX || !vm.growStack(state, 4);
   if (walk.cut) return STACK_LIMIT;
   switch (vm.memory.typeAt(state, -1)) {
     case LUA_TSTRING:
@@ -271,7 +271,7 @@ function replyOfTable(vm: LuaVm, state: number, walk: Conversion): Reply {
   }
   const items: Reply[] = [];
   for (let i = 1; ; i++) {
-    vm.lua.lua_rawgeti(state, -1, i);
+    vm.pushElement(state, i);
     const end = vm.memory.typeAt(state, -1) === LUA_TNIL;
     if (!end) items.push(replyOfItem(vm, state, walk));
     vm.memory.pop(state);

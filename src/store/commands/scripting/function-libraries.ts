@@ -3,15 +3,17 @@
 
 import { assert } from '../../../base/assert.js';
 import {
+  BASE_LEVEL,
   BOUNDED_STATE_LEVEL,
+  FULL_STRING_HASH_LEVEL,
   FUNCTION_INDEX_LEVEL,
   FUNCTIONS_LEVEL,
+  LIBRARY_FUEL_LEVEL,
 } from '../../../base/feature-levels.js';
 import { splitQuoted } from '../../base/quoted-words.js';
 import { sha1Hex } from '../../base/sha1.js';
-import type { StringHash } from '../../lua/fuel-metering.js';
 import { LibraryEngine } from '../../lua/library-engine.js';
-import { type LuaInterpreter, stringHashAt } from '../../lua/lua-vm.js';
+import type { LuaInterpreter, LuaVm } from '../../lua/lua-vm.js';
 import { ErrorReply, type Reply } from '../../resp/reply.js';
 import { restoreLibraries } from '../../storage/rdb/dump.js';
 import type { CommandContext, FunctionHost, FunctionLibrary, RestorePolicy } from '../spec.js';
@@ -25,8 +27,11 @@ interface Library extends FunctionLibrary {
   readonly program: { readonly name: string; readonly code: string };
   readonly loadFuel: number;
   /** Selects the engine that runs the library. */
-  readonly hash: StringHash;
+  readonly engineLevel: number;
 }
+
+/** The feature levels at which the engine has changed, newest first. */
+const ENGINE_LEVELS = [LIBRARY_FUEL_LEVEL, FULL_STRING_HASH_LEVEL, BASE_LEVEL];
 
 interface FunctionEntry {
   readonly library: Library;
@@ -60,9 +65,8 @@ export class FunctionLibraries implements FunctionHost {
   #sourceBytes = 0;
   /** Null after a change. */
   #digest: string | null = null;
-  #engines = new Map<StringHash, LibraryEngine>();
-  /** The string hash of the current feature level. */
-  #hash: StringHash = 'stock';
+  #engines = new Map<number, LibraryEngine>();
+  #engineLevel = BASE_LEVEL;
   #hasExactIndex = false;
   #enforcesLimits = false;
   /** True if a function name is registered twice. The library that was loaded last provides it. */
@@ -78,27 +82,28 @@ export class FunctionLibraries implements FunctionHost {
     this.#enforcesLimits = level >= BOUNDED_STATE_LEVEL;
     this.#hasExactIndex = level >= FUNCTION_INDEX_LEVEL;
     if (this.#hasExactIndex) this.#rebuildIndex();
-    if (stringHashAt(level) !== this.#hash) this.#changeHash(stringHashAt(level));
+    const engineLevel = ENGINE_LEVELS.find((each) => each <= level) ?? BASE_LEVEL;
+    if (engineLevel !== this.#engineLevel) this.#changeEngine(engineLevel);
   }
 
   /** Loads the libraries again, so that they cost the same fuel as on a member that restarts. */
-  #changeHash(hash: StringHash): void {
+  #changeEngine(level: number): void {
     const codes = this.dump();
-    this.#hash = hash;
+    const rises = level > this.#engineLevel;
+    this.#engineLevel = level;
     this.#engines.clear();
     this.#clear();
     // The level falls only when a snapshot is loaded, and that brings its own libraries.
-    if (hash === 'full') this.load(codes);
+    if (rises) this.load(codes);
   }
 
-  #ensureEngine(hash: StringHash): LibraryEngine {
-    const known = this.#engines.get(hash);
+  #ensureEngine(level: number): LibraryEngine {
+    const known = this.#engines.get(level);
     if (known !== undefined) return known;
     this.#scriptRun.onEngineStart();
-    const engine = new LibraryEngine(this.#interpreter.moduleWith(hash), [
-      (vm) => redisLibrary(vm, this.#scriptRun),
-    ]);
-    this.#engines.set(hash, engine);
+    const redis = (vm: LuaVm) => redisLibrary(vm, this.#scriptRun, level);
+    const engine = new LibraryEngine(this.#interpreter, [redis], level);
+    this.#engines.set(level, engine);
     return engine;
   }
 
@@ -164,7 +169,7 @@ export class FunctionLibraries implements FunctionHost {
   add(code: string, replace: boolean): string {
     const { name, body } = parseShebang(code);
     if (!replace && this.#libraries.has(name)) throw errorReply(`Library '${name}' already exists`);
-    const library = this.#compile(name, code, body, this.#hash);
+    const library = this.#compile(name, code, body, this.#engineLevel);
     this.#checkLimits([library], 'replace');
     this.#install([library]);
     return name;
@@ -260,7 +265,7 @@ export class FunctionLibraries implements FunctionHost {
     const runnable = { name, version, isCached: true, rights, readOnly, keys, args };
     this.#scriptRun.checkSuspension(context, runnable);
     checkRights(context, rights, readOnly);
-    const engine = this.#ensureEngine(library.hash);
+    const engine = this.#ensureEngine(library.engineLevel);
     this.#scriptRun.budget.enterLibrary(library.name, library.loadFuel);
     return this.#scriptRun.run(context, engine, runnable, (fuel, handlers) =>
       engine.run(library.program, name, { keys, args, fuel }, handlers),
@@ -309,30 +314,31 @@ export class FunctionLibraries implements FunctionHost {
   #compileAll(codes: readonly string[]): readonly Library[] {
     const compiled = new FunctionLibraries(this.#interpreter, this.#scriptRun);
     compiled.#engines = this.#engines;
-    compiled.#hash = this.#hash;
+    compiled.#engineLevel = this.#engineLevel;
     for (const code of codes) compiled.add(code, false);
     return [...compiled.#libraries.values()];
   }
 
-  /** A library that was stored with the stock hash keeps it if it does not load with the new one. */
-  #compileStored(name: string, code: string, body: string): Library {
+  /** A stored library that does not load in the current engine keeps an earlier one. */
+  #compileStored(name: string, code: string, body: string, level = this.#engineLevel): Library {
     try {
-      return this.#compile(name, code, body, this.#hash);
+      return this.#compile(name, code, body, level);
     } catch (error) {
-      if (!(error instanceof ErrorReply) || this.#hash === 'stock') throw error;
-      return this.#compile(name, code, body, 'stock');
+      const earlier = ENGINE_LEVELS.find((each) => each < level);
+      if (!(error instanceof ErrorReply) || earlier === undefined) throw error;
+      return this.#compileStored(name, code, body, earlier);
     }
   }
 
-  #compile(name: string, code: string, body: string, hash: StringHash): Library {
+  #compile(name: string, code: string, body: string, engineLevel: number): Library {
     const program = { name: sha1Hex(code), code: body };
-    const engine = this.#ensureEngine(hash);
+    const engine = this.#ensureEngine(engineLevel);
     const functions = this.#scriptRun.budget.meterLoad(engine, () =>
       engine.load(program.name, body),
     );
     if (typeof functions === 'string') throw errorReply(functions);
     if (functions.length === 0) throw errorReply('No functions registered');
-    return { name, code, functions, program, loadFuel: engine.lastLoadFuel, hash };
+    return { name, code, functions, program, loadFuel: engine.lastLoadFuel, engineLevel };
   }
 
   /** Adds libraries in place of those with the same names. */

@@ -1,9 +1,10 @@
 // The `redis` table of a script: call, pcall and the small functions around them, with the error
 // texts of Redis 7.2.
 
+import { LIBRARY_FUEL_LEVEL } from '../../../base/feature-levels.js';
 import { latin1, putInteger } from '../../../base/text/latin1.js';
 import { formatDouble } from '../../../base/text/numbers.js';
-import { sha1Hex } from '../../base/sha1.js';
+import { sha1HexOfBytes } from '../../base/sha1.js';
 import type { HostFunction } from '../../lua/host-functions.js';
 import type { Library } from '../../lua/library.js';
 import { LUA_TNUMBER, LUA_TSTRING } from '../../lua/lua-api.js';
@@ -14,6 +15,8 @@ import { pushError, pushReply, type RespVersion } from './conversion.js';
 
 const FUEL_PER_CALL = 100;
 const FUEL_PER_ARGUMENT = 20;
+const FUEL_PER_FRACTION = 40;
+const FUEL_PER_EXPONENT = 300;
 const LOG_LEVEL_MAX = 3;
 const REPL_FLAGS_MASK = 3;
 
@@ -31,6 +34,14 @@ const CONSTANTS = {
   REPL_ALL: 3,
 } as const;
 
+/** The constants of Valkey. Its first release continued the versions of Redis. */
+const VALKEY_CONSTANTS = {
+  ...CONSTANTS,
+  SERVER_NAME: 'helios',
+  VALKEY_VERSION: CONSTANTS.REDIS_VERSION,
+  VALKEY_VERSION_NUM: CONSTANTS.REDIS_VERSION_NUM,
+} as const;
+
 /** The commands as the running script sees them. */
 export interface ScriptCalls {
   /** Protocol of the replies (redis.setresp). */
@@ -44,11 +55,12 @@ export interface ScriptCalls {
 export function redisLibrary(
   vm: LuaVm,
   scripting: ScriptCalls,
+  level: number,
   more: (vm: LuaVm) => Library['functions'] = () => ({}),
 ): Library {
   return {
     name: 'redis',
-    constants: CONSTANTS,
+    constants: level >= LIBRARY_FUEL_LEVEL ? VALKEY_CONSTANTS : CONSTANTS,
     functions: {
       call: (state) => callCommand(vm, scripting, state, true),
       pcall: (state) => callCommand(vm, scripting, state, false),
@@ -76,7 +88,7 @@ function argumentsOf(vm: LuaVm, state: number): string[] | string {
   for (let i = 1; i <= count; i++) {
     const type = memory.typeAt(state, i);
     if (type === LUA_TSTRING) args[i - 1] = memory.textOf(vm.readString(state, i));
-    else if (type === LUA_TNUMBER) args[i - 1] = numberText(memory.numberAt(state, i));
+    else if (type === LUA_TNUMBER) args[i - 1] = numberText(vm, memory.numberAt(state, i));
     else return 'Lua redis lib command arguments must be strings or integers';
   }
   memory.pop(state, count);
@@ -86,8 +98,12 @@ function argumentsOf(vm: LuaVm, state: number): string[] | string {
 const digitBuffer = Buffer.allocUnsafeSlow(20);
 
 /** Formats a number at full precision; Lua's own conversion keeps only 14 digits. */
-function numberText(value: number): string {
-  if (!Number.isSafeInteger(value)) return formatDouble(value);
+function numberText(vm: LuaVm, value: number): string {
+  if (!Number.isSafeInteger(value)) {
+    const isOrdinary = Math.abs(value) > 1e-6 && Math.abs(value) < 2 ** 53;
+    vm.surcharge(isOrdinary ? FUEL_PER_FRACTION : FUEL_PER_EXPONENT);
+    return formatDouble(value);
+  }
   // V8's own conversion is slow for negative and large integers, such as timestamps.
   return latin1(digitBuffer, 0, putInteger(digitBuffer, 0, value));
 }
@@ -107,6 +123,7 @@ function callCommand(vm: LuaVm, scripting: ScriptCalls, state: number, raise: bo
 function aclCheckCommand(vm: LuaVm, scripting: ScriptCalls, state: number): number {
   const args = argumentsOf(vm, state);
   if (typeof args === 'string') raiseError(vm, state, args);
+  vm.surcharge(FUEL_PER_CALL + FUEL_PER_ARGUMENT * args.length);
   const allowed = scripting.mayCall(args);
   if (allowed === null) {
     raiseError(vm, state, 'Invalid command passed to redis.acl_check_cmd()');
@@ -150,10 +167,10 @@ function replyFunctions(vm: LuaVm): Record<string, HostFunction> {
       return 1;
     },
     sha1hex: (state) => {
-      if (vm.lua.lua_gettop(state) !== 1) raiseError(vm, state, 'wrong number of arguments');
-      const text = vm.toText(state, 1) ?? '';
-      vm.charge(200 + text.length);
-      vm.pushString(state, sha1Hex(text));
+      if (vm.memory.count(state) !== 1) raiseError(vm, state, 'wrong number of arguments');
+      const bytes = vm.toBytes(state, 1);
+      vm.charge(200 + bytes.length);
+      vm.pushString(state, sha1HexOfBytes(bytes));
       return 1;
     },
   };

@@ -51,7 +51,7 @@ export class Scripting implements ScriptHost {
     this.running.onEngineStart();
     this.#engine = new ScriptEngine(
       this.#interpreter,
-      [(vm) => redisLibrary(vm, this.running, evalFunctions)],
+      [(vm) => redisLibrary(vm, this.running, this.#featureLevel, evalFunctions)],
       this.#featureLevel,
     );
     return this.#engine;

@@ -72,6 +72,15 @@ export interface ScriptExemptions {
   isNeverSuspended(db: number, firstKey: string): boolean;
 }
 
+/** A script that has used a whole budget, while all other clients waited. */
+export interface ScriptStall {
+  readonly name: string;
+  readonly user: string;
+  /** Unix ms. */
+  readonly at: number;
+  readonly wasStopped: boolean;
+}
+
 export class ScriptRun implements ScriptCalls {
   resp: RespVersion = 2;
   /** The state machine sets this. */
@@ -80,6 +89,10 @@ export class ScriptRun implements ScriptCalls {
   onEngineStart: () => void = () => {};
   /** Called once in each long script. It must not change the state. */
   onLong: () => void = () => {};
+  /** The name of the caller; empty if it is unknown. */
+  userOf: (context: CommandContext) => string = () => '';
+  /** For operators only. It is not part of the replicated state. */
+  lastStall: ScriptStall | null = null;
   /** Called when the user of a script may not run one of its commands. */
   onDenied: (...denied: DeniedCall) => void = () => {};
   /** Optional observer, called before each command that a script runs. */
@@ -110,6 +123,7 @@ export class ScriptRun implements ScriptCalls {
   /** Below this much remaining fuel, the script is long-running and may get a top-up. */
   #longRunningFuelThreshold = 0;
   #isLongRunning = false;
+  #isAnnounced = false;
   /** Whether the script has written since its last refuelling. */
   #hasWritten = false;
   /** Whether one of the script's commands was refused for its memory. */
@@ -208,7 +222,7 @@ export class ScriptRun implements ScriptCalls {
     const { vm } = engine;
     const { db, memory } = context;
     const { budget } = this;
-    if (budget.admit(context.level)) this.#isLongRunning = false;
+    if (budget.admit(context.level)) this.#isLongRunning = this.#isAnnounced = false;
     if (context.level >= ATOMIC_SCRIPTS_LEVEL)
       budget.allowOvertime(this.#mayRunLong(context, script));
     budget.noteDataSize(context.keyspace.totalBytes);
@@ -223,6 +237,7 @@ export class ScriptRun implements ScriptCalls {
     engine.copyBytesMax = memory.scriptCopyBytesMax;
     engine.dataBytesMax = memory.dataBytesMax;
     vm.protectsScratch = context.level >= SAFE_FINALIZERS_LEVEL;
+    vm.onLongRun = this.#announce;
     this.#vm = vm;
     this.#context = context;
     this.#script = script;
@@ -253,6 +268,7 @@ export class ScriptRun implements ScriptCalls {
       budget.fuel = vm.fuel;
       if (budget.fuel < this.#longRunningFuelThreshold) this.#noteLongRun();
       work.units = before + fuel + extraFuel - budget.extraFuel - budget.fuel;
+      if (work.units - before >= budget.regular) this.#noteStall(context, script);
       context.db = db;
       context.inScript = false;
       this.#context = null;
@@ -319,14 +335,15 @@ export class ScriptRun implements ScriptCalls {
     }
     this.onCall?.(command, args, context.db.index);
     context.memory.beginCall();
-    const before = work.units;
+    const { units, surcharges } = work;
     const reply = this.#execute(command, context, args);
     if (reply instanceof StopReply) this.#wasRefused = true;
     else if (reply instanceof ImportingReply) this.#importRefusal = reply;
     if (optimistic === null) this.onReply(command, reply, args, context.db.index);
     else optimistic.noteReply(command, reply);
     const vm = this.#vm!;
-    vm.charge(work.units - before);
+    vm.charge(work.units - units);
+    vm.surcharge(work.surcharges - surcharges);
     if (vm.fuel < this.#longRunningFuelThreshold) this.#refuel(vm);
     return reply;
   }
@@ -348,8 +365,18 @@ export class ScriptRun implements ScriptCalls {
   }
 
   #noteLongRun(): void {
-    if (!this.#isLongRunning) this.onLong();
+    this.#announce();
     this.#isLongRunning = true;
+  }
+
+  readonly #announce = (): void => {
+    if (!this.#isAnnounced) this.onLong();
+    this.#isAnnounced = true;
+  };
+
+  #noteStall(context: CommandContext, { name }: Runnable): void {
+    const wasStopped = this.budget.fuel < 0;
+    this.lastStall = { name, user: this.userOf(context), at: context.clock, wasStopped };
   }
 
   #refuel(vm: LuaVm): void {

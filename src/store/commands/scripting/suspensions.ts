@@ -249,8 +249,12 @@ export function describeScope(record: StrikeRecord): { scope: string; key: strin
 
 /** The first key of the call that exhausted its budget last, percent-encoded. */
 export function describeKey({ key = '' }: StrikeRecord): string {
+  return percentEncoded(key);
+}
+
+export function percentEncoded(text: string): string {
   const encode = (byte: string): string => `%${Buffer.from(byte, 'latin1').toString('hex')}`;
-  return key.replace(/[^!-~]|[%,=]/g, encode);
+  return text.replace(/[^!-~]|[%,=]/g, encode);
 }
 
 function isAbout({ name, version }: StrikeRecord, script: ScriptIdentity): boolean {

@@ -9,7 +9,7 @@ import type { Server } from '../server.js';
 import { type ConnectedClient, modeFor } from '../topology/client-port.js';
 import { humanBytes, type InfoField, percentOf, ratioOf } from './format.js';
 import { effectiveMaxmemory, processMemoryLimit } from './memory-limit.js';
-import { suspendedScriptFields } from './suspended-scripts.js';
+import { stallingScriptFields, suspendedScriptFields } from './suspended-scripts.js';
 
 const DAY_SECONDS = 86_400;
 const CLIENT_CERTIFICATES_MAX = 10;
@@ -203,6 +203,7 @@ export function memoryFields(server: Server): InfoField[] {
     ['lazyfreed_objects', 0],
     ...scriptFields(server),
     ...suspendedScriptFields(server),
+    ...stallingScriptFields(server),
   ];
 }
 

@@ -1,8 +1,10 @@
-// The INFO fields for scripts that are suspended, or were until recently.
+// The INFO fields for scripts that are suspended or were until recently, and for the last stall.
 
-import { describeScope } from '../../commands/scripting/suspensions.js';
+import { describeScope, percentEncoded } from '../../commands/scripting/suspensions.js';
 import type { Server } from '../server.js';
 import type { InfoField } from './format.js';
+
+const STALL_SHOWN_SECONDS = 3600;
 
 export function suspendedScriptFields({ group }: Pick<Server, 'group'>): InfoField[] {
   const running = group.machine.scripting?.running;
@@ -18,4 +20,13 @@ export function suspendedScriptFields({ group }: Pick<Server, 'group'>): InfoFie
     const fields = `name=${name},scope=${scope},seconds=${seconds}${cause}`;
     return [`suspended_script${i}`, key === '' ? fields : `${fields},key=${key}`];
   });
+}
+
+export function stallingScriptFields({ group }: Pick<Server, 'group'>): InfoField[] {
+  const stall = group.machine.scripting?.running.lastStall;
+  if (!stall) return [];
+  const seconds = Math.max(0, Math.floor((group.now() - stall.at) / 1000));
+  if (seconds > STALL_SHOWN_SECONDS) return [];
+  const caller = `name=${stall.name},user=${percentEncoded(stall.user)}`;
+  return [['stalling_script0', `${caller},stopped=${Number(stall.wasStopped)},age=${seconds}`]];
 }

@@ -51,7 +51,7 @@ it('a node reports every listed field', () => {
 it('a node reports the numbered fields, except those that need data, an import or a script', () => {
   const info = fullInfo();
   const empty = INFO_LISTS.filter((name) => listIn(info, name).length === 0);
-  expect(empty).toEqual(['db', 'readonly_part', 'suspended_script']);
+  expect(empty).toEqual(['db', 'readonly_part', 'stalling_script', 'suspended_script']);
 });
 
 it('a numbered field is not confused with a field that begins like it', () => {

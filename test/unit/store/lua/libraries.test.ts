@@ -158,10 +158,15 @@ describe('number handling', () => {
     const anyNumber = fc.oneof(
       fc.double({ noNaN: true }),
       fc.integer().map((n) => n / 1024),
+      fc.tuple(fc.integer(), fc.integer({ min: -14, max: 6 })).map(([n, e]) => (n / 7) * 10 ** e),
+      fc.integer().map((n) => 1e11 + n / 8),
     );
     await fc.assert(
       fc.property(anyNumber, (value) => {
-        expect(formatGeneral(value, 14)).toBe(run(`return tostring(${luaLiteral(value)})`));
+        const text = run(`return tostring(${luaLiteral(value)})`);
+        expect(formatGeneral(value, 14)).toBe(text);
+        if (Number.isFinite(value))
+          expect(run(`return cjson.encode(${luaLiteral(value)})`)).toBe(text);
       }),
       { numRuns: sampled(500), seed: 17 },
     );

@@ -199,6 +199,14 @@ it('emits longScript once for a long script and never for a short one', () => {
   expect(announced).toBe(1);
 });
 
+it('emits longScript while a script that calls no command still runs', () => {
+  const sizes: number[] = [];
+  const alone = new LoneMachine();
+  alone.machine.on('longScript', () => sizes.push(alone.machine.keyspace.size));
+  alone.write('EVAL', "for i = 1, 1e7 do end redis.call('SET', 'done', 1)", '0');
+  expect([sizes, alone.machine.keyspace.size]).toEqual([[0], 1]);
+});
+
 it('array replies cost less from feature level 4, with unchanged results', () => {
   const script = `local cleared = {1, ok = 'x'}; cleared.ok = nil
     return {{}, {1, {2}}, {3, err = 'ERR no'}, {ok = 'yes', a = 1, b = 2}, {[1] = 4}, cleared}`;
