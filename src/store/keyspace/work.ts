@@ -44,5 +44,5 @@ export function countBytes(bytes: number): void {
 
 /** Charges for a conversion between text and a number that has so many exact digits. */
 export function countDigits(digits: number): void {
-  work.surcharges += 300 + 4 * digits;
+  work.surcharges += 100 + 4 * digits;
 }

@@ -15,7 +15,7 @@ import type { LuaVm } from './lua-vm.js';
 import { formatGeneral } from './number-format.js';
 
 const FUEL_PER_VALUE = 20;
-const FUEL_PER_EXPONENT = 300;
+const FUEL_PER_EXPONENT = 200;
 
 export class JsonEncoder {
   readonly #vm: LuaVm;

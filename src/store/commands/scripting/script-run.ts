@@ -36,6 +36,7 @@ export type Execute = (command: Command, context: CommandContext, args: readonly
 const LONG_SCRIPT_MS = 50;
 /** A stopped script gets a strike only if it had this share of its transaction's budget. */
 const WHOLE_BUDGET_SHARE = 0.9;
+const STALLS_MAX = 10;
 
 const UNKNOWN_COMMAND = new ErrorReply('ERR Unknown Redis command called from script');
 const WRONG_ARITY = new ErrorReply('ERR Wrong number of args calling Redis command from script');
@@ -91,8 +92,8 @@ export class ScriptRun implements ScriptCalls {
   onLong: () => void = () => {};
   /** The name of the caller; empty if it is unknown. */
   userOf: (context: CommandContext) => string = () => '';
-  /** For operators only. It is not part of the replicated state. */
-  lastStall: ScriptStall | null = null;
+  /** The last stall of each recent script. This is not part of the replicated state. */
+  stalls: readonly ScriptStall[] = [];
   /** Called when the user of a script may not run one of its commands. */
   onDenied: (...denied: DeniedCall) => void = () => {};
   /** Optional observer, called before each command that a script runs. */
@@ -376,7 +377,8 @@ export class ScriptRun implements ScriptCalls {
 
   #noteStall(context: CommandContext, { name }: Runnable): void {
     const wasStopped = this.budget.fuel < 0;
-    this.lastStall = { name, user: this.userOf(context), at: context.clock, wasStopped };
+    const stall = { name, user: this.userOf(context), at: context.clock, wasStopped };
+    this.stalls = [...this.stalls.filter((old) => old.name !== name), stall].slice(-STALLS_MAX);
   }
 
   #refuel(vm: LuaVm): void {

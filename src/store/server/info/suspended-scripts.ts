@@ -1,4 +1,4 @@
-// The INFO fields for scripts that are suspended or were until recently, and for the last stall.
+// The INFO fields for scripts that are suspended or were until recently, and for recent stalls.
 
 import { describeScope, percentEncoded } from '../../commands/scripting/suspensions.js';
 import type { Server } from '../server.js';
@@ -23,10 +23,11 @@ export function suspendedScriptFields({ group }: Pick<Server, 'group'>): InfoFie
 }
 
 export function stallingScriptFields({ group }: Pick<Server, 'group'>): InfoField[] {
-  const stall = group.machine.scripting?.running.lastStall;
-  if (!stall) return [];
-  const seconds = Math.max(0, Math.floor((group.now() - stall.at) / 1000));
-  if (seconds > STALL_SHOWN_SECONDS) return [];
-  const caller = `name=${stall.name},user=${percentEncoded(stall.user)}`;
-  return [['stalling_script0', `${caller},stopped=${Number(stall.wasStopped)},age=${seconds}`]];
+  const ageOf = (at: number): number => Math.max(0, Math.floor((group.now() - at) / 1000));
+  return (group.machine.scripting?.running.stalls ?? [])
+    .filter(({ at }) => ageOf(at) <= STALL_SHOWN_SECONDS)
+    .map(({ name, user, at, wasStopped }, i) => [
+      `stalling_script${i}`,
+      `name=${name},user=${percentEncoded(user)},stopped=${Number(wasStopped)},age=${ageOf(at)}`,
+    ]);
 }

@@ -2,6 +2,7 @@
 
 import { expect, it } from 'vitest';
 import { LIBRARY_FUEL_LEVEL } from '../../../../src/base/feature-levels.js';
+import { WORK_PER_MS } from '../../../../src/store/keyspace/work.js';
 import { ErrorReply } from '../../../../src/store/resp/reply.js';
 import { LoneMachine } from '../../../harness/lone-machine.js';
 
@@ -43,7 +44,7 @@ it.each([
   ['cjson.decode(x)', "string.rep(' ', 9999) .. 1", 2000],
   ['pcall(cjson.decode, x)', "'\"' .. string.rep('a', 9999)", 4000],
   ['cjson.encode(x)', "string.rep('\\1', 9999)", 40_000],
-  ['cjson.encode(x)', '1e-300', 300],
+  ['cjson.encode(x)', '1e-300', 200],
   ["redis.call('ECHO', x)", '1e-300', 400],
   ["redis.call('INCRBYFLOAT', 'k', x)", "'1e-4000'", 10_000],
 ])('%s pays for the slow input %s', (statement, input, least) => {
@@ -67,4 +68,9 @@ it("gives scripts and stored functions Valkey's constants once the level has ris
   member.raise(LIBRARY_FUEL_LEVEL);
   expect(replies()).toEqual(Array(2).fill(['helios', '7.2.4', 0x070204]));
   expect(load('new', 'local _ = server.VALKEY_VERSION .. server.SERVER_NAME')).toBe('new');
+});
+
+it('has room for the three million calls of INCRBYFLOAT that Valkey makes in ten seconds', () => {
+  const script = "for i = 1, 1000 do redis.call('INCRBYFLOAT', 'k', 0.1) end";
+  expect(3000 * fuelOf(LIBRARY_FUEL_LEVEL, script)).toBeLessThan(15 * 5000 * WORK_PER_MS);
 });

@@ -23,6 +23,16 @@ function warningsAfter(keys: string[]): string[] {
   return warnings;
 }
 
+test('a second endless script does not hide the first', () => {
+  const member = new LoneMachine();
+  member.machine.settings.luaTimeLimitMin = 1;
+  member.write('config', 'set', 'busy-reply-threshold', '1');
+  for (const script of ['return 1', 'while true do end', 'repeat until false'])
+    member.write('EVAL', script, '0');
+  const stall = { user: 'default', wasStopped: true };
+  expect(member.machine.scripting!.running.stalls).toMatchObject([stall, stall]);
+});
+
 test('a suspension for one key names it', () => {
   expect(warningsAfter(['a b', 'a b'])).toEqual([
     expect.stringMatching(/it is suspended for 1 s on the key a%20b$/),
