@@ -4,7 +4,7 @@ import { describePart, partOptions } from '../../diagnostics/read-only-findings.
 import type { KeyPart } from '../../store/keyspace/key-part.js';
 import type { CliSession } from '../frame/session.js';
 import { type Answer, type Subcommand, usageError } from '../frame/subcommand.js';
-import { collect, readDatabase } from '../import/import-subcommand.js';
+import { collect, databaseIn, readDatabase, sentinelFlags } from '../import/import-subcommand.js';
 import { checkAnswer } from '../import/report.js';
 import type { SentinelOptions } from '../import/server-url.js';
 import type { ExportShards } from './shards.js';
@@ -42,9 +42,7 @@ export const EXPORT_SUBCOMMAND: Subcommand = {
     { flags: '--check', help: 'list what the server cannot hold, and change nothing' },
     { flags: '--replace', help: 'first delete the keys that the server has in the part' },
     { flags: '--again', help: 'repeat an export that has finished' },
-    { flags: '--sentinel-master <name>', help: 'master name, if --to lists Sentinels' },
-    { flags: '--sentinel-user <name>', help: 'user of the Sentinels, if they have their own' },
-    { flags: '--sentinel-password <text>', help: 'password of the Sentinels, likewise' },
+    ...sentinelFlags('--to'),
     { flags: '--release', help: 'make an exported part writable in Helios again' },
     { flags: '--delete', help: 'delete an exported part from Helios' },
   ],
@@ -76,8 +74,7 @@ function usageProblem(options: ExportOptions): string | null {
 
 /** The database in Helios, if the options name one. */
 function namedDatabase({ to = '', fromDb }: ExportOptions): number | undefined {
-  const [, db] = /[^/]\/(\d+)\s*$/.exec(to) ?? [];
-  return fromDb ?? (db === undefined ? undefined : Number(db));
+  return fromDb ?? databaseIn(to);
 }
 
 function partOf(options: ExportOptions): KeyPart {
@@ -107,11 +104,7 @@ async function migrate(
   const { ExportDestination } = await import('./destination.js');
   const server = await locateServer(session, '--to', options.to!, options);
   const { db, prefixes: given } = partOf(options);
-  const { targetDb, prefixes } = new Part(
-    db,
-    /[^/]\/\d+\s*$/.test(options.to!) ? server.db : db,
-    given,
-  );
+  const { targetDb, prefixes } = new Part(db, databaseIn(options.to!) ?? db, given);
   const destination = await ExportDestination.connect(server, { db: targetDb, prefixes });
   try {
     const job = {

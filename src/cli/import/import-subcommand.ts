@@ -70,9 +70,7 @@ export const IMPORT_SUBCOMMAND: Subcommand = {
     },
     { flags: '--scan', help: 'copy with SCAN instead of replication; stop all writers first' },
     { flags: '--users', help: 'also copy ACL users and passwords' },
-    { flags: '--sentinel-master <name>', help: 'master name, if --from lists Sentinels' },
-    { flags: '--sentinel-user <name>', help: 'user of the Sentinels, if they have their own' },
-    { flags: '--sentinel-password <text>', help: 'password of the Sentinels, likewise' },
+    ...sentinelFlags('--from'),
     { flags: '--again', help: 'repeat an import that has finished' },
     { flags: '--cancel', help: 'cancel an import and delete what it has copied' },
   ],
@@ -92,6 +90,14 @@ export const IMPORT_SUBCOMMAND: Subcommand = {
   },
 };
 
+export function sentinelFlags(urlOption: string) {
+  return [
+    { flags: '--sentinel-master <name>', help: `master name, if ${urlOption} lists Sentinels` },
+    { flags: '--sentinel-user <name>', help: 'user of the Sentinels, if they have their own' },
+    { flags: '--sentinel-password <text>', help: 'password of the Sentinels, likewise' },
+  ];
+}
+
 export function collect(text: string, previous: readonly string[] = []): readonly string[] {
   if (text === '') throw new InvalidArgumentError('The value must not be empty.');
   return [...previous, text];
@@ -102,12 +108,14 @@ export function readDatabase(text: string): number {
   throw new InvalidArgumentError('Helios has the databases 0 to 15.');
 }
 
-function namesDatabase(url: string): boolean {
-  return /[^/]\/\d+\s*$/.test(url);
+/** Undefined if the URL names no database. */
+export function databaseIn(url: string): number | undefined {
+  const [, db] = /[^/]\/(\d+)\s*$/.exec(url) ?? [];
+  return db === undefined ? undefined : Number(db);
 }
 
 function isPart({ from = '', prefix, toDb }: ImportOptions): boolean {
-  return namesDatabase(from) || prefix !== undefined || toDb !== undefined;
+  return databaseIn(from) !== undefined || prefix !== undefined || toDb !== undefined;
 }
 
 function usageProblem(options: ImportOptions): string | null {
@@ -125,7 +133,9 @@ async function requestOf(session: CliSession, options: ImportOptions): Promise<I
   const { Part } = await import('./part.js');
   const { at, sentinels, name, access, db } = await locateServer(session, '--from', from, options);
   const prefixes = prefix.map((text) => Buffer.from(text).latin1Slice());
-  const part = isPart(options) ? new Part(db, toDb ?? db, prefixes, !namesDatabase(from)) : null;
+  const part = isPart(options)
+    ? new Part(db, toDb ?? db, prefixes, databaseIn(from) === undefined)
+    : null;
   return {
     from: at,
     sentinels,

@@ -1,7 +1,7 @@
 // The replicated state of exports: the parts that are read-only because they move to another
 // server. Their keys still expire and may be evicted, but only EXPORT PURGE deletes them all.
 //
-// Each shard has its own copy of this state, so a shard that has any gives away no slot.
+// This state does not migrate with a slot, so a shard with an exported part keeps all its slots.
 
 import { EXPORT_LEVEL } from '../../base/feature-levels.js';
 import { SLOTS } from '../../base/protocol/key-slot.js';

@@ -14,9 +14,11 @@ export class TransferHistory implements TransferHost, StatePart {
   readonly since = EXPORT_LEVEL;
   records: readonly FinishedTransfer[] = [];
 
-  /** Replaces the same peer's records of the parts that it covers. */
+  /** Replaces the earlier transfers of its keys in the same direction, with the same peer. */
   add(record: FinishedTransfer): void {
-    this.forget((old) => old.peer === record.peer && covers(record, old));
+    this.forget(
+      (old) => old.kind === record.kind && old.peer === record.peer && covers(record, old),
+    );
     this.records = [...this.records, record].slice(-RECORDS_MAX);
   }
 

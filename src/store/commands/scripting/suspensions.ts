@@ -252,6 +252,7 @@ export function describeKey({ key = '' }: StrikeRecord): string {
   return percentEncoded(key);
 }
 
+/** For a value in an INFO line: encodes the separators, and what is not printable ASCII. */
 export function percentEncoded(text: string): string {
   const encode = (byte: string): string => `%${Buffer.from(byte, 'latin1').toString('hex')}`;
   return text.replace(/[^!-~]|[%,=]/g, encode);

@@ -1,5 +1,6 @@
 // The INFO fields for the keys that an import or an export keeps read-only.
 
+import { percentEncoded } from '../../commands/scripting/suspensions.js';
 import type { Server } from '../server.js';
 import type { InfoField } from './format.js';
 
@@ -21,11 +22,6 @@ function formatPart(
   databases: readonly number[],
   prefixes: readonly string[],
 ): string {
-  const list = prefixes.map(percentEncode).join(' ');
-  return `${head},peer=${percentEncode(peer)},db=${databases.join(' ')},prefixes=${list}`;
-}
-
-/** Encodes the separators, and the bytes that are not printable ASCII. */
-function percentEncode(bytes: string): string {
-  return bytes.replace(/[^!-~]|[%,=]/g, (byte) => `%${Buffer.from(byte, 'latin1').toHex()}`);
+  const list = prefixes.map(percentEncoded).join(' ');
+  return `${head},peer=${percentEncoded(peer)},db=${databases.join(' ')},prefixes=${list}`;
 }

@@ -129,6 +129,16 @@ it('remembers an import across a restart, until a flush that is not undone', asy
   expect(store.history).toEqual([]);
 });
 
+it('still remembers an import after an export to its source was released', () => {
+  const store = new Store(EXPORT_LEVEL);
+  store.importPart('jobs:');
+  const { peer, db } = store.machine.transfers.records[0]!;
+  for (const line of [`BEGIN e ${peer} ${db} jobs:`, 'FINISH e']) store.run(`EXPORT ${line}`);
+  expect(store.history).toContain('export jobs:');
+  store.run('EXPORT END e');
+  expect(store.history).toEqual(['import jobs:']);
+});
+
 it('keeps one record for a part, and a bounded number in all', () => {
   const store = new Store(EXPORT_LEVEL);
   for (const _ of [1, 2]) store.importPart('jobs:');
